@@ -33,6 +33,10 @@ export const INCONSISTENT = "state is inconsistent with another node's";
 /** A store's leaders get no response from the subject, another store. PD marks that store. */
 export const SILENT_STORE = "a store does not answer Raft messages";
 
+/** PD notes both about a region. It does not notice when their cause ends. */
+export const OPERATOR_TIMED_OUT = "an operator timed out";
+export const NO_OPERATOR = "no operator can be made";
+
 /** Subjects that are kept for one message. */
 export const MAX_SUBJECTS = 4;
 const LOG_EVERY_MS = 60_000;

@@ -10,6 +10,7 @@ export type { Replica } from "../region/replica.ts";
 export { holdsWrites, isGroupedWrite, MAX_HOLD_MS } from "./group-commit.ts";
 export { skippableTicks } from "./idle-ticks.ts";
 export { causeOfJob, IoMeter } from "./io-meter.ts";
+export { sampleOf } from "./load/samples.ts";
 export { LocalReader } from "./local-reader.ts";
 export { open, type OpenStore } from "./open.ts";
 export {
@@ -20,6 +21,7 @@ export {
   identity,
   isDrained,
   isJoined,
+  keyKinds,
   leadsAll,
   levelsOf,
   replicas,

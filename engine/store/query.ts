@@ -1,13 +1,15 @@
 /** Queries on a store's state, for the status page, checkers and tests. */
-import type { Key } from "../base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../base/bytes.ts";
 import * as idMap from "../base/id-map.ts";
 import type { RegionId, StoreId } from "../base/ids.ts";
 import * as tree from "../base/tree.ts";
+import type { KeyKinds } from "../protocol/gen/pdpb.ts";
 import { members } from "../raft/configuration.ts";
 import { configuration, isLeader } from "../raft/query.ts";
 import { type Damaged, type Replica, regionId } from "../region/replica.ts";
 import type { TableReader } from "../storage/lsm/reading/stack.ts";
 import { stackView } from "../storage/lsm/reading/view.ts";
+import { mayHaveAny } from "../storage/lsm/size-estimates.ts";
 import { stackOf } from "../storage/state.ts";
 import type { Identity } from "../storage/types.ts";
 import type { KvView } from "../storage/view.ts";
@@ -16,6 +18,7 @@ import type { StoreDiskFailure } from "./types.ts";
 import type { PeerLevels } from "../base/features.ts";
 import { supportedLevel } from "./disk/feature-level.ts";
 import { isDiskHung } from "./load/hung-disk.ts";
+import { hasRawKeys } from "./reads/raw-key-search.ts";
 import { isSynced } from "./timestamps/max-ts.ts";
 import { latentDamage, latentDamageIn } from "./disk/latent-damage.ts";
 import { isInitialized } from "../region/descriptor.ts";
@@ -50,6 +53,13 @@ export const regionsToRepair = (state: StoreState): readonly RegionId[] =>
         latentDamageIn(state.storage, region) !== undefined,
     )
     .map(regionId);
+
+/** An estimate that reads no table. With API version 2, raw keys are stored like the others. */
+export function keyKinds({ storage }: StoreState): KeyKinds {
+  const stack = stackOf(storage);
+  const transactional = mayHaveAny(stack, "write", { start: EMPTY_KEY, end: EMPTY_KEY });
+  return { raw: hasRawKeys(stack), transactional };
+}
 
 export const identity = (state: StoreState): Identity | undefined => state.identity;
 export const storeId = (state: StoreState): StoreId | undefined => state.identity?.store;

@@ -28,6 +28,9 @@ export const storeProblems = ({ state, warnings }: StoreRow): readonly string[] 
 export const isUnavailable = (store: StoreRow): boolean =>
   storeProblems(store).some((problem) => !STILL_SERVING.has(problem));
 
+/** A new leader takes such a store for `Up`, but it may have long been dead. */
+export const isUnheard = ({ heartbeatAgeMs }: StoreRow): boolean => heartbeatAgeMs === undefined;
+
 export function healthOf(
   members: readonly MemberRow[],
   stores: readonly StoreRow[],

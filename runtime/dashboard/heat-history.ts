@@ -1,23 +1,25 @@
 /** The recent samples at three resolutions, and the heat maps made from them. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { EMPTY_KEY } from "../../engine/base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import type {
+  BorderKind,
   HeatColumn,
   HeatMap,
   HeatMetric,
   HeatWindow,
 } from "../../engine/placement/admin/dashboard-types.ts";
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
-import { MAX_ROWS, mergeSamples, METRICS, project } from "./heat-sample.ts";
+import { boundOf, rowsOf } from "./heat-rows.ts";
+import { mergeSamples, METRICS, project } from "./heat-sample.ts";
 import type { Axis, Sample } from "./heat-sample.ts";
-import { borderText } from "./text.ts";
+import { borderText, keyText } from "./text.ts";
 
 export interface HeatQuery {
   readonly metric: HeatMetric;
   readonly window: HeatWindow;
-  /** The ids of the first and last region. One that no longer exists is no bound. */
-  readonly from?: number | undefined;
-  readonly to?: number | undefined;
+  /** Two of the `bounds` of an earlier map. They are keys, so they outlast splits and merges. */
+  readonly from?: Key;
+  readonly to?: Key;
 }
 
 interface Level {
@@ -34,9 +36,14 @@ const MERGE_FACTOR = 12;
 /** Both per level. */
 const MAX_SAMPLES = 120;
 const MAX_KEY_BYTES = 8 << 20;
+/**
+ * The rows are chosen by the sampled keys of at most so many samples, which bounds a query's work.
+ */
+const MAX_SAMPLES_FOR_ROWS = 24;
 
-const keyBytesOf = ({ ranges }: Sample): number =>
-  ranges.reduce((sum, { start }) => sum + start.length, 0);
+const keyBytesOf = ({ ranges, keys }: Sample): number =>
+  ranges.reduce((sum, { start }) => sum + start.length, 0) +
+  [...keys.reads, ...keys.writes].reduce((sum, { key }) => sum + key.length, 0);
 
 export class HeatHistory {
   readonly #levels: Level[] = WINDOWS.map(() => ({ samples: [], unmerged: [], keyBytes: 0 }));
@@ -58,25 +65,30 @@ export class HeatHistory {
   }
 
   /** `catalog` gives the names of keyspaces. */
-  async heatMap(query: HeatQuery, catalog?: Catalog): Promise<HeatMap> {
-    const axis = this.#axis;
-    const borders = rowBorders(axis, query);
-    const metric = METRICS.indexOf(query.metric);
+  async heatMap(query: HeatQuery, kind: BorderKind, catalog?: Catalog): Promise<HeatMap> {
+    const { metric, from = EMPTY_KEY, to = EMPTY_KEY } = query;
+    const samples = this.#samples(WINDOWS.indexOf(query.window));
+    if (samples.length === 0) return { metric, rows: [], bounds: [], columns: [] };
+    const sampled = metric === "size" ? undefined : () => sampledKeys(samples, metric);
+    const { axis, borders, inner } = rowsOf(this.#axis, from, to, sampled);
+    const place = METRICS.indexOf(metric);
     const columns: HeatColumn[] = [];
-    for (const sample of this.#samples(WINDOWS.indexOf(query.window))) {
-      const values = project(sample, axis, borders).map((load) => rounded(load[metric]!));
+    for (const sample of samples) {
+      const values = project(sample, axis, borders).map((load) => rounded(load[place]!));
       columns.push({ startMs: sample.startMs, endMs: sample.endMs, values });
       await nextTurn();
     }
-    const keys = borders.map((rank) => borderText(axis.starts[rank] ?? EMPTY_KEY, catalog));
+    const keys = borders.map((rank) => axis.starts[rank] ?? EMPTY_KEY);
+    const texts = keys.map((key) =>
+      inner.has(key) && kind !== "raw" ? keyText(key, catalog) : borderText(key, kind, catalog),
+    );
     const rows = borders.slice(1).map((end, i) => ({
-      start: keys[i]!,
-      end: keys[i + 1]!,
-      regions: end - borders[i]!,
+      start: texts[i]!,
+      end: texts[i + 1]!,
+      regions: new Set(axis.ids.slice(borders[i], end)).size,
       firstRegion: axis.ids[borders[i]!]!,
-      lastRegion: axis.ids[end - 1]!,
     }));
-    return { metric: query.metric, rows, columns };
+    return { metric, rows, bounds: keys.map(boundOf), columns };
   }
 
   #samples(level: number): readonly Sample[] {
@@ -90,13 +102,11 @@ export class HeatHistory {
 const rounded = (value: number): number =>
   value >= 100 ? Math.round(value) : Math.round(value * 100) / 100;
 
-/** All rows but the last have the same number of regions, so that their sums compare. */
-function rowBorders({ ids }: Axis, { from, to }: HeatQuery): number[] {
-  const first = from === undefined ? 0 : Math.max(0, ids.indexOf(from));
-  const last = to === undefined ? -1 : ids.indexOf(to, first);
-  const end = last < 0 ? ids.length : last + 1;
-  const borders: number[] = [];
-  const step = Math.ceil((end - first) / MAX_ROWS);
-  for (let rank = first; rank < end; rank += step) borders.push(rank);
-  return [...borders, end];
+/** The newest sample is always among those that are used. */
+function sampledKeys(samples: readonly Sample[], metric: HeatMetric): readonly Key[] {
+  const kind = metric === "reads" || metric === "readBytes" ? "reads" : "writes";
+  const step = Math.ceil(samples.length / MAX_SAMPLES_FOR_ROWS);
+  return samples
+    .filter((_, i) => (samples.length - 1 - i) % step === 0)
+    .flatMap(({ keys }) => keys[kind].map(({ key }) => key));
 }

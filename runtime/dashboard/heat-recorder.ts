@@ -39,10 +39,10 @@ export class HeatRecorder {
   }
 
   observe({ method, request }: PlacementCall): void {
-    if (method !== "StoreHeartbeat" || request.stats === undefined) return;
+    if (method !== "StoreHeartbeat") return;
     const { leadership, catalog } = this.#state();
     if (leadership === undefined || request.header?.clusterId !== catalog.clusterId) return;
-    this.#meter.record(request.stats, leadership.registry, performance.now());
+    this.#meter.record(request, leadership.registry, performance.now());
   }
 
   async #sample(): Promise<void> {
@@ -54,7 +54,7 @@ export class HeatRecorder {
       this.history = new HeatHistory();
       return;
     }
-    const { ranges, axis } = await this.#meter.sample(leadership.registry, performance.now());
-    if (ranges.length > 0) this.history.add({ startMs, endMs, ranges }, axis);
+    const { axis, ...sample } = await this.#meter.sample(leadership.registry, performance.now());
+    if (sample.ranges.length > 0) this.history.add({ startMs, endMs, ...sample }, axis);
   }
 }

@@ -4,6 +4,8 @@
  */
 import type { Key } from "../../engine/base/bytes.ts";
 import type { HeatMetric } from "../../engine/placement/admin/dashboard-types.ts";
+import type { KeySample } from "../../engine/protocol/gen/pdpb.ts";
+import { type KeySamples, poolSamples, type RequestKind } from "./key-samples.ts";
 
 export const METRICS: readonly HeatMetric[] = [
   "reads",
@@ -22,6 +24,8 @@ export interface Sample {
   readonly endMs: number;
   /** Each range ends where the next starts. */
   readonly ranges: readonly { readonly start: Key; readonly load: Load }[];
+  /** In key order. */
+  readonly keys: KeySamples;
 }
 
 /** The start keys and ids of all regions, in key order. A region's index is its rank. */
@@ -40,6 +44,14 @@ export const MAX_ROWS = 128;
 const MAX_RANGES = 256;
 /** Per metric, so many of the busiest segments keep both their borders. */
 const PEAKS = Math.floor((MAX_RANGES - MAX_ROWS) / (2 * METRICS.length));
+
+/** Fewer samples say too little about a range, unless they are all of its requests. */
+const MIN_KEYS = 8;
+/** The places in a `Load` of the requests of each kind, and of their bytes. */
+const PLACES: readonly { kind: RequestKind; requests: number; bytes: number }[] = [
+  { kind: "reads", requests: METRICS.indexOf("reads"), bytes: METRICS.indexOf("readBytes") },
+  { kind: "writes", requests: METRICS.indexOf("writes"), bytes: METRICS.indexOf("writeBytes") },
+];
 
 export const zeroLoad = (): Load => METRICS.map(() => 0);
 
@@ -76,26 +88,56 @@ export function toRanges(segments: readonly Segment[], { starts }: Axis): Sample
 }
 
 /**
- * The load between each two of the ascending ranks `borders`. A range's load is divided evenly
- * among the regions that it overlaps now.
+ * The load between each two of the ascending ranks `borders`. A range's load is divided as its
+ * sampled keys are, or else evenly among the regions that it overlaps now.
  */
-export function project({ ranges }: Sample, axis: Axis, borders: readonly number[]): Load[] {
+export function project(sample: Sample, axis: Axis, borders: readonly number[]): Load[] {
+  const { ranges, keys } = sample;
+  const seconds = (sample.endMs - sample.startMs) / 1000;
   const rows = borders.slice(1).map(zeroLoad);
   const ranks = ranges.map(({ start }) => rankOf(axis, start));
+  const passed = { reads: 0, writes: 0 };
   let first = 0;
   ranges.forEach(({ load }, i) => {
+    const end = ranges[i + 1]?.start;
     const from = ranks[i]!;
     const next = ranks[i + 1] ?? axis.starts.length;
-    const endsAtBorder = axis.starts[next] === ranges[i + 1]?.start;
-    const to = Math.max(from + 1, endsAtBorder ? next : next + 1);
+    const to = Math.max(from + 1, axis.starts[next] === end ? next : next + 1);
     while (first < rows.length && borders[first + 1]! <= from) first += 1;
+    const isBeforeEnd = (one: KeySample | undefined): boolean =>
+      one !== undefined && (end === undefined || one.key < end);
+    const even = [...load];
+    for (const { kind, requests, bytes } of PLACES) {
+      const all = keys[kind];
+      const begin = passed[kind];
+      while (isBeforeEnd(all[passed[kind]])) passed[kind] += 1;
+      const within = all.slice(begin, passed[kind]);
+      if (within.length === 0 || within.length < Math.min(MIN_KEYS, load[requests]! * seconds))
+        continue;
+      even[requests] = even[bytes] = 0;
+      const allBytes = within.reduce((sum, one) => sum + one.bytes, 0);
+      let row = first;
+      for (const one of within) {
+        const rank = rankOf(axis, one.key);
+        while (row < rows.length && borders[row + 1]! <= rank) row += 1;
+        if (row === rows.length || rank < borders[row]!) continue;
+        rows[row]![requests]! += load[requests]! / within.length;
+        rows[row]![bytes]! += (load[bytes]! * one.bytes) / (allBytes || 1);
+      }
+    }
     for (let row = first; row < rows.length && borders[row]! < to; row++) {
       const overlap = Math.min(to, borders[row + 1]!) - Math.max(from, borders[row]!);
-      addLoad(rows[row]!, load, overlap / (to - from));
+      addLoad(rows[row]!, even, overlap / (to - from));
     }
   });
   return rows;
 }
+
+/** The rates of the requests in a load. */
+export const ratesOf = (load: Load): Record<RequestKind, number> => ({
+  reads: load[METRICS.indexOf("reads")]!,
+  writes: load[METRICS.indexOf("writes")]!,
+});
 
 /** The mean of consecutive samples. */
 export function mergeSamples(samples: readonly Sample[], axis: Axis): Sample {
@@ -110,11 +152,17 @@ export function mergeSamples(samples: readonly Sample[], axis: Axis): Sample {
     });
   }
   const ranges = toRanges(segments, axis);
-  return { startMs: samples[0]!.startMs, endMs: samples.at(-1)!.endMs, ranges };
+  const parts = samples.map((sample) => {
+    const total = zeroLoad();
+    for (const { load } of sample.ranges) addLoad(total, load);
+    return { keys: sample.keys, rates: ratesOf(total) };
+  });
+  const keys = poolSamples(parts);
+  return { startMs: samples[0]!.startMs, endMs: samples.at(-1)!.endMs, ranges, keys };
 }
 
 /** Returns the position of the region that holds `key`. */
-function rankOf({ starts }: Axis, key: Key): number {
+export function rankOf({ starts }: Axis, key: Key): number {
   let low = 0;
   let high = starts.length;
   while (high - low > 1) {

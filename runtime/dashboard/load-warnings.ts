@@ -11,8 +11,8 @@ import type {
   UnsplittableRegion,
 } from "../../engine/protocol/gen/pdpb.ts";
 import { plural, sizeText } from "../text.ts";
-import { isStoreLive, MIB } from "./stores.ts";
-import { borderText } from "./text.ts";
+import { isStoreLive } from "./stores.ts";
+import { keyText } from "./text.ts";
 
 const MAX_OF_A_KIND = 8;
 /** A store whose requests wait this long counts as overloaded, even if it refuses none. */
@@ -71,7 +71,7 @@ function describeHotspot(
   store: number,
   { regionId, isSequence, isRawPrefix, key }: HotspotReport,
 ): string {
-  const place = `${borderText(key, catalog)} in region ${regionId}`;
+  const place = `${keyText(key, catalog)} in region ${regionId}`;
   if (isRawPrefix)
     return `store ${store} is saturated by raw keys that begin like ${place}. A split between them would break transactional scans of other clients: vary their first eight bytes, or set coprocessor.raw-borders in a cluster without transactions`;
   return isSequence
@@ -88,7 +88,7 @@ function describeLargeRegion(
   const info = byId(leadership.registry, regionId);
   if (info?.leader?.storeId !== store) return undefined;
   return (
-    `region ${regionId} is too large (${sizeText(info.approximateSize * MIB)}) and cannot be split, because the versions of the key ${borderText(key, catalog)} stay together. ` +
+    `region ${regionId} is too large (${sizeText(info.approximateBytes)}) and cannot be split, because the versions of the key ${keyText(key, catalog)} stay together. ` +
     "Overwrite that key less often, or shorten gc.life-time. For raw keys in a cluster without transactions, set coprocessor.raw-borders"
   );
 }

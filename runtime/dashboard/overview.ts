@@ -14,11 +14,13 @@ import type { CallContext } from "../../engine/placement/answer.ts";
 import type { RegionInfo } from "../../engine/placement/catalog/registry.ts";
 import { describeStep, type Operator } from "../../engine/placement/schedule/operators/operator.ts";
 import { RUTILE_VERSION } from "../version.ts";
-import { healthOf, storeProblems } from "./health.ts";
+import { healthOf, isUnheard, storeProblems } from "./health.ts";
 import { loadWarnings } from "./load-warnings.ts";
 import { problemsOf, regionBatches, regionRow } from "./regions.ts";
 import { blockedRepairs } from "./repairs.ts";
-import { clockWarnings, MIB, reportedProblems, storeRows } from "./stores.ts";
+import { reportedFindings } from "./reports.ts";
+import { ServiceTally } from "./service.ts";
+import { borderKind, clockWarnings, storeRows } from "./stores.ts";
 import { borderText, shortText } from "./text.ts";
 
 const MAX_STORES = 200;
@@ -41,14 +43,21 @@ export async function overviewOf(
   members: readonly MemberRow[],
   gc: Findings = { problems: [], warnings: [] },
 ): Promise<Overview> {
-  const { regions, unhealthyRegions, holes } = await checkRegions(context);
   const stores = storeRows(context).sort(
     (a, b) => storeProblems(b).length - storeProblems(a).length,
   );
+  const service = new ServiceTally(context, stores);
+  const { regions, unhealthyRegions, holes } = await checkRegions(context, service);
+  const reported = reportedFindings(context, stores);
   const total = (field: keyof Traffic): number => stores.reduce((sum, row) => sum + row[field], 0);
   const running = runningOperators(context).toSorted((a, b) => a.createdMs - b.createdMs);
   const row = (operator: Operator): OperatorRow => operatorRow(operator, context.now.monotonicMs);
-  const warnings = [...gc.warnings, ...clockWarnings(context), ...loadWarnings(context)];
+  const warnings = [
+    ...gc.warnings,
+    ...reported.warnings,
+    ...clockWarnings(context),
+    ...loadWarnings(context),
+  ];
   return {
     clusterId: String(context.catalog.clusterId ?? 0n),
     version: RUTILE_VERSION,
@@ -56,13 +65,14 @@ export async function overviewOf(
       ...missingMember(context, members),
       ...gc.problems,
       ...(await blockedRepairs(context)),
-      ...reportedProblems(context),
+      ...reported.problems,
     ]),
+    service: service.describe(members),
     ...(warnings.length > 0 && { warnings }),
     members,
     stores: {
       count: stores.length,
-      up: stores.filter(({ state }) => state === "Up").length,
+      up: stores.filter((store) => store.state === "Up" && !isUnheard(store)).length,
       rows: stores.slice(0, MAX_STORES).map(shortened),
     },
     traffic: {
@@ -86,8 +96,9 @@ const missingMember = ({ catalog }: CallContext, members: readonly MemberRow[]):
 
 async function checkRegions(
   context: CallContext,
+  service: ServiceTally,
 ): Promise<Pick<Overview, "regions" | "unhealthyRegions"> & { readonly holes: number }> {
-  const regions = { count: 0, sizeBytes: 0, problems: { ...NO_PROBLEMS } };
+  const regions = { count: 0, sizeBytes: 0, unmeasured: 0, problems: { ...NO_PROBLEMS } };
   const byWorst = new Map<string, RegionInfo[]>(Object.keys(NO_PROBLEMS).map((name) => [name, []]));
   let unhealthy = 0;
   let holes = 0;
@@ -95,7 +106,9 @@ async function checkRegions(
   for await (const batch of regionBatches(context.leadership.registry)) {
     for (const info of batch) {
       regions.count += 1;
-      regions.sizeBytes += info.approximateSize * MIB;
+      regions.sizeBytes += info.approximateBytes;
+      if (info.approximateBytes === 0) regions.unmeasured += 1;
+      service.add(info);
       if (info.region.startKey !== covered) holes += 1;
       covered = info.region.endKey;
       const problems = problemsOf(context, info);
@@ -108,8 +121,9 @@ async function checkRegions(
   }
   if (covered !== EMPTY_KEY) holes += 1;
   const worst = [...byWorst.values()].flat().slice(0, MAX_ROWS);
+  const kind = borderKind(context);
   const rows = worst.map((info) =>
-    regionRow(context, info, (key) => borderText(key, context.catalog)),
+    regionRow(context, info, (key) => borderText(key, kind, context.catalog)),
   );
   return { regions, unhealthyRegions: { count: unhealthy, rows }, holes };
 }

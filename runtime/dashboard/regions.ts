@@ -16,7 +16,7 @@ import type { RegionInfo, Registry } from "../../engine/placement/catalog/regist
 import { runningOperator } from "../../engine/placement/schedule/operators/controller.ts";
 import { PeerRole } from "../../engine/protocol/gen/metapb.ts";
 import type { Peer } from "../../engine/protocol/gen/metapb.ts";
-import { isStoreLive, MIB } from "./stores.ts";
+import { borderKind, isStoreLive } from "./stores.ts";
 import { keyspaceAt } from "./text.ts";
 
 export interface RegionFilter {
@@ -63,11 +63,11 @@ export function problemsOf(context: CallContext, info: RegionInfo): RegionProble
   return problems;
 }
 
-const isDown = (context: CallContext, info: RegionInfo, { id, storeId }: Peer): boolean =>
+export const isDown = (context: CallContext, info: RegionInfo, { id, storeId }: Peer): boolean =>
   !isStoreLive(context, storeId) || info.downPeers.some(({ peer }) => peer?.id === id);
 
 /** A joint configuration needs a majority of the old voters and one of the new. */
-const hasQuorum = (peers: readonly Peer[], down: readonly Peer[]): boolean =>
+export const hasQuorum = (peers: readonly Peer[], down: readonly Peer[]): boolean =>
   [PeerRole.DemotingVoter, PeerRole.IncomingVoter].every((joint) => {
     const votes = ({ role }: Peer): boolean => role === PeerRole.Voter || role === joint;
     return 2 * down.filter(votes).length < peers.filter(votes).length;
@@ -87,7 +87,7 @@ export function regionRow(
     endKeyspace: keyspaceAt(context.catalog, region.endKey),
     version: versionOf(region),
     confVer: confVerOf(region),
-    sizeBytes: info.approximateSize * MIB,
+    sizeBytes: info.approximateBytes,
     keys: info.approximateKeys,
     peers: region.peers.map((p) => peerRow(context, info, p)).sort((a, b) => a.store - b.store),
     problems: problemsOf(context, info),
@@ -109,6 +109,7 @@ export async function listRegions(
   { start, store, unhealthy, limit }: RegionFilter,
 ): Promise<RegionList> {
   const regions: RegionRow[] = [];
+  const borders = borderKind(context);
   let keyBytes = 0;
   for await (const batch of regionBatches(context.leadership.registry, start)) {
     for (const info of batch) {
@@ -119,11 +120,11 @@ export async function listRegions(
         regions.length >= Math.min(limit, MAX_LISTED_REGIONS) ||
         keyBytes > MAX_LISTED_KEY_BYTES
       ) {
-        return { regions, next: hex(startKey) };
+        return { borders, regions, next: hex(startKey) };
       }
       keyBytes += startKey.length + endKey.length;
       regions.push(regionRow(context, info));
     }
   }
-  return { regions, next: undefined };
+  return { borders, regions, next: undefined };
 }

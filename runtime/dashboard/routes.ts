@@ -1,7 +1,7 @@
 /**
  * The read-only routes under `/dashboard`. Every member serves the page; the leader has the data.
  */
-import { keyFromBytes } from "../../engine/base/bytes.ts";
+import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import type { Findings, Members } from "../../engine/placement/admin/dashboard-types.ts";
 import { byId, size } from "../../engine/placement/catalog/registry.ts";
 import { leaderOf, membersOf } from "../../engine/placement/index.ts";
@@ -18,7 +18,7 @@ import { overviewOf } from "./overview.ts";
 import { dashboardPage } from "./page.ts";
 import { listRegions, regionRow } from "./regions.ts";
 import { repairsOf } from "./repairs.ts";
-import { storeRows } from "./stores.ts";
+import { borderKind, storeRows } from "./stores.ts";
 import { shortText } from "./text.ts";
 
 export interface DashboardContext extends ApiContext {
@@ -67,9 +67,10 @@ export function dashboardRoutes(api: DashboardContext, heat: HeatRecorder): Rout
         {
           metric: oneOf(query.get("metric"), "metric", METRICS),
           window: oneOf(query.get("window") ?? "10m", "window", WINDOWS),
-          from: optional(query, "from"),
-          to: optional(query, "to"),
+          from: keyIn(query, "from"),
+          to: keyIn(query, "to"),
         },
+        borderKind(leaderContext(api)),
         api.driver.state.catalog,
       ),
     ),
@@ -86,6 +87,13 @@ function withHeaders(answer: Answer): Answer {
 
 const optional = (query: URLSearchParams, name: string): number | undefined =>
   query.has(name) ? unsigned(query.get(name), name) : undefined;
+
+/** In hex, a key of 8 KiB would exceed the limit on a request's headers. */
+function keyIn(query: URLSearchParams, name: string): Key {
+  const text = query.get(name) ?? "";
+  if (/[^\w-]/.test(text)) expected(name, "in base64url", text);
+  return keyFromBytes(Buffer.from(text, "base64url"));
+}
 
 function localMembers({ driver: { state }, members }: ApiContext): Members {
   const all = membersOf(state).toSorted((a, b) => (a.name < b.name ? -1 : 1));
@@ -121,13 +129,13 @@ function regions(api: ApiContext, query: URLSearchParams): ReturnType<Query> {
   const id = optional(query, "id");
   if (id !== undefined) {
     const info = byId(context.leadership.registry, id);
-    return { regions: info === undefined ? [] : [regionRow(context, info)] };
+    return {
+      borders: borderKind(context),
+      regions: info === undefined ? [] : [regionRow(context, info)],
+    };
   }
-  // In hex, a key of 8 KiB would exceed the limit on a request's headers.
-  const start = query.get("start") ?? "";
-  if (/[^\w-]/.test(start)) expected("start", "in base64url", start);
   return listRegions(context, {
-    start: keyFromBytes(Buffer.from(start, "base64url")),
+    start: keyIn(query, "start"),
     store: optional(query, "store"),
     unhealthy: query.has("unhealthy"),
     limit: optional(query, "limit") ?? 100,

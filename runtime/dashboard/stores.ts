@@ -1,10 +1,11 @@
 /** The state and load of each store, as the leader knows them from heartbeats. */
 import * as idMap from "../../engine/base/id-map.ts";
-import type { StoreRow } from "../../engine/placement/admin/dashboard-types.ts";
+import type { BorderKind, StoreRow } from "../../engine/placement/admin/dashboard-types.ts";
 import { storeStatuses } from "../../engine/placement/admin/queries.ts";
 import type { CallContext } from "../../engine/placement/answer.ts";
 import { viewOf } from "../../engine/placement/schedule/cluster/view.ts";
-import { describeProblems, SILENT_STORE } from "../../engine/base/problems.ts";
+import { isApiV2 } from "../../engine/placement/catalog/stores.ts";
+import { SILENT_STORE } from "../../engine/base/problems.ts";
 import { StoredBytes, UncompressedBytes } from "../../engine/base/sizes.ts";
 import { plural } from "../text.ts";
 
@@ -44,7 +45,8 @@ export function storeRows(context: CallContext): StoreRow[] {
     heartbeatAgeMs: lastHeartbeatMs && Math.round(context.now.wallMs - lastHeartbeatMs),
     leaders: status.isLoadKnown ? load.leaders : null,
     replicas: load.peers,
-    sizeBytes: UncompressedBytes(load.size * MIB),
+    sizeBytes: UncompressedBytes(load.bytes),
+    unmeasured: load.unmeasured,
     capacityBytes: StoredBytes(stats?.capacity ?? 0),
     availableBytes: StoredBytes(stats?.available ?? 0),
     usedBytes: StoredBytes(stats?.usedSize ?? 0),
@@ -54,6 +56,14 @@ export function storeRows(context: CallContext): StoreRow[] {
     writeBytes: Math.round(flow?.write.bytes ?? 0),
     ...admissionOf(context, store.id),
   }));
+}
+
+export function borderKind({ catalog, leadership }: CallContext): BorderKind {
+  if (isApiV2(catalog.stores)) return "transactional";
+  const kinds = idMap.values(leadership.lastContact).flatMap(({ load }) => load?.keyKinds ?? []);
+  if (kinds.length === 0) return "both";
+  if (!kinds.some(({ raw }) => raw)) return "transactional";
+  return kinds.some(({ transactional }) => transactional) ? "both" : "raw";
 }
 
 function admissionOf(
@@ -85,7 +95,9 @@ export function clockWarnings(context: CallContext): readonly string[] {
 }
 
 /** The problems in the last heartbeats of the live stores. */
-const storeReports = (context: CallContext): { readonly id: number; readonly line: string }[] =>
+export const storeReports = (
+  context: CallContext,
+): { readonly id: number; readonly line: string }[] =>
   context.catalog.stores
     .filter(({ id }) => isStoreLive(context, id))
     .flatMap(({ id }) =>
@@ -99,11 +111,3 @@ const silentStores = (context: CallContext): ReadonlySet<string | undefined> =>
       .filter(({ line }) => line.startsWith(SILENT_STORE))
       .map(({ line }) => line.split(": ")[1]),
   );
-
-/** The problems that the leader and the live stores have logged, but for those in `storeRows`. */
-export const reportedProblems = (context: CallContext): readonly string[] => [
-  ...describeProblems(context.problems, context.now),
-  ...storeReports(context)
-    .filter(({ line }) => !line.startsWith(SILENT_STORE))
-    .map(({ id, line }) => `store ${id}: ${line}`),
-];

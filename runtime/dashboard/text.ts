@@ -1,10 +1,11 @@
 /** Keys and labels as bounded, printable text. */
+import { isUtf8 } from "node:buffer";
 import { keyToBytes } from "../../engine/base/bytes.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import { decodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { keyspaceOf, PREFIX_BYTES } from "../../engine/base/keyspace.ts";
 import { likelyTupleText } from "../../engine/base/tuple-text.ts";
-import type { BorderKeyspace } from "../../engine/placement/admin/dashboard-types.ts";
+import type { BorderKeyspace, BorderKind } from "../../engine/placement/admin/dashboard-types.ts";
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
 import { isApiV2 } from "../../engine/placement/catalog/stores.ts";
 import { keyspaceById } from "../../engine/placement/keyspaces/keyspaces.ts";
@@ -13,10 +14,13 @@ import { printable, printableBytes } from "../printable.ts";
 /** This much of each end is kept, because long keys often differ only in their last bytes. */
 const KEPT = 48;
 
-const ends = (text: string): readonly string[] =>
-  text.length <= 2 * KEPT ? [text] : [text.slice(0, KEPT), text.slice(-KEPT)];
-
-export const shortText = (text: string): string => ends(text).map(printable).join("…");
+export function shortText(text: string): string {
+  if (text.length <= 2 * KEPT) return printable(text);
+  const characters = Array.from(text);
+  if (characters.length <= 2 * KEPT) return printable(text);
+  const ends = [characters.slice(0, KEPT), characters.slice(-KEPT)];
+  return ends.map((end) => printable(end.join(""))).join("…");
+}
 
 /** A region border without its memcomparable encoding, if it has one. */
 export function decodeBorder(border: Key): Key {
@@ -47,13 +51,29 @@ export function namedBorder(
   return `${name}${mode === "raw" ? " (raw)" : ""}: ${rest}`;
 }
 
-export const borderText = (border: Key, catalog?: Catalog): string =>
-  namedBorder(border, catalog && keyspaceAt(catalog, border), shortKey);
+/** A stored key that a store has reported, or a border between two such keys. */
+export const keyText = (key: Key, catalog?: Catalog): string =>
+  namedBorder(key, catalog && keyspaceAt(catalog, key), shortKey);
+
+/** Such as `order/05\xff…` between raw keys, and `order/05` between transactional ones. */
+export function borderText(border: Key, kind: BorderKind, catalog?: Catalog): string {
+  if (kind === "transactional" || decodeBorder(border) === border) return keyText(border, catalog);
+  // The padding and its marker are left out. The last byte is 0xff less the length of the padding.
+  const padding = 0xff - border.charCodeAt(border.length - 1);
+  const raw = `${shortKey(border.slice(0, -1 - padding) as Key)}…`;
+  return kind === "raw" ? raw : `${keyText(border, catalog)} (raw: ${raw})`;
+}
 
 function shortKey(key: Key): string {
   const tuple = likelyTupleText(key);
   if (tuple !== undefined) return shortText(tuple);
-  return ends(key)
-    .map((segment) => printableBytes(keyToBytes(segment as Key)))
-    .join("…");
+  const bytes = keyToBytes(key);
+  if (bytes.length <= 2 * KEPT) return printableBytes(bytes);
+  // A cut within a character would make the whole end look binary.
+  const isText = isUtf8(bytes);
+  const isWithinCharacter = (at: number): boolean => isText && bytes[at]! >> 6 === 0b10;
+  let [head, tail] = [KEPT, bytes.length - KEPT];
+  while (isWithinCharacter(head)) head -= 1;
+  while (isWithinCharacter(tail)) tail += 1;
+  return `${printableBytes(bytes.subarray(0, head))}…${printableBytes(bytes.subarray(tail))}`;
 }

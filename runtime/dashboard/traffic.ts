@@ -5,11 +5,16 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import { loadOf, size } from "../../engine/placement/catalog/registry.ts";
 import type { Registry } from "../../engine/placement/catalog/registry.ts";
-import type { QueryStats, StoreStats } from "../../engine/protocol/gen/pdpb.ts";
-import { addLoad, METRICS, strideOf, toRanges, zeroLoad } from "./heat-sample.ts";
+import type {
+  KeySample,
+  QueryStats,
+  StoreHeartbeatRequest,
+} from "../../engine/protocol/gen/pdpb.ts";
+import { addLoad, METRICS, ratesOf, strideOf, toRanges, zeroLoad } from "./heat-sample.ts";
 import type { Axis, Load, Sample, Segment } from "./heat-sample.ts";
+import { MAX_KEY_SAMPLES, poolSamples, SAMPLED_KEY_BYTES } from "./key-samples.ts";
+import type { WeighedSamples } from "./key-samples.ts";
 import { regionBatches } from "./regions.ts";
-import { MIB } from "./stores.ts";
 
 /** The sums of one store's heartbeats since the last sample. */
 interface Totals {
@@ -18,6 +23,8 @@ interface Totals {
   readonly base: Load;
   /** What listed regions had beyond `base`. */
   readonly listed: Map<number, Load>;
+  /** Those of the last heartbeat. */
+  keys?: WeighedSamples;
   /** A store that reports less often than samples are taken keeps its rates until then. */
   expiresMs: number;
   sampled: boolean;
@@ -33,10 +40,15 @@ const loadFrom = (queries: QueryStats | undefined, read: number, written: number
   written,
 ];
 
+/** A store encodes a key again after it has cut it, which makes the key longer. */
+const bounded = (samples: readonly KeySample[] = []): readonly KeySample[] =>
+  samples.slice(0, MAX_KEY_SAMPLES).filter(({ key }) => key.length <= 2 * SAMPLED_KEY_BYTES);
+
 export class TrafficMeter {
   readonly #stores = new Map<number, Totals>();
 
-  record(stats: StoreStats, registry: Registry, nowMs: number): void {
+  record({ stats, load: report }: StoreHeartbeatRequest, registry: Registry, nowMs: number): void {
+    if (stats === undefined) return;
     const seconds = (stats.interval?.endTimestamp ?? 0) - (stats.interval?.startTimestamp ?? 0);
     const { peers, leaders } = loadOf(registry, stats.storeId);
     if (seconds <= 0 || peers === 0) return;
@@ -48,6 +60,10 @@ export class TrafficMeter {
     totals.seconds += seconds;
     totals.expiresMs = nowMs + 1500 * Math.min(seconds, 60);
     const rest = loadFrom(stats.queryStats, stats.bytesRead, stats.bytesWritten);
+    totals.keys = {
+      keys: { reads: bounded(report?.readSamples), writes: bounded(report?.writeSamples) },
+      rates: ratesOf(rest.map((value) => value / seconds)),
+    };
     const sums: Load[] = [];
     for (const peer of stats.peerStats.slice(0, MAX_LISTED)) {
       if (totals.listed.size >= MAX_LISTED && !totals.listed.has(peer.regionId)) continue;
@@ -68,14 +84,15 @@ export class TrafficMeter {
   async sample(
     registry: Registry,
     nowMs: number,
-  ): Promise<Pick<Sample, "ranges"> & { readonly axis: Axis }> {
+  ): Promise<Pick<Sample, "ranges" | "keys"> & { readonly axis: Axis }> {
     const { byStore, byRegion } = this.#takeRates(nowMs);
+    const keys = poolSamples([...this.#stores.values()].flatMap((totals) => totals.keys ?? []));
     const stride = strideOf(size(registry));
     const axis = { starts: [] as Key[], ids: [] as number[] };
     const segments: Segment[] = [];
     let wasListed = false;
     for await (const batch of regionBatches(registry)) {
-      for (const { region, leader, approximateSize } of batch) {
+      for (const { region, leader, approximateBytes } of batch) {
         const rank = axis.ids.push(region.id) - 1;
         axis.starts.push(region.startKey);
         const listed = byRegion.get(region.id);
@@ -87,10 +104,10 @@ export class TrafficMeter {
         addLoad(load, byStore.get(leader?.storeId ?? 0) ?? []);
         // After a leader transfer the base is another store's, and may be smaller.
         listed?.forEach((value, i) => (load[i] = Math.max(0, load[i]! + value)));
-        load[SIZE]! += approximateSize * MIB;
+        load[SIZE]! += approximateBytes;
       }
     }
-    return { axis, ranges: toRanges(segments, axis) };
+    return { axis, keys, ranges: toRanges(segments, axis) };
   }
 
   #takeRates(nowMs: number): Record<"byStore" | "byRegion", ReadonlyMap<number, Load>> {

@@ -62,6 +62,8 @@ export interface StoreHostOptions
   /** The pieces of tables that are on their way to other stores. */
   readonly inTransit?: () => readonly engine.PieceMessage[];
   readonly runPlugin?: (effect: EffectOf<"run_plugin">) => void;
+  /** Sees each request that has been admitted. */
+  readonly requested?: (call: TikvCall) => void;
   readonly cancelled?: (ticket: Ticket) => void;
   /** Sees all stream effects, for streams that are not in `StoreHost.streams`. */
   readonly streamed?: (effect: EffectOf<"stream">) => void;
@@ -172,6 +174,7 @@ export class StoreHost {
         const traits = (carrier as RpcCall | undefined)?.traits;
         // The service table pairs each method with its request.
         const call = (traits ? { method, request, traits } : { method, request }) as TikvCall;
+        options.requested?.(call);
         const input = { type: "request", ticket, call } as const;
         if (engine.isGroupedWrite(method)) this.driver.pushGrouped(input);
         else this.driver.push(input);

@@ -39,6 +39,7 @@ import { createForwarder, type Forwarder } from "../service/forwarder.ts";
 import { createServiceHandler, methodName } from "../service/handler.ts";
 import type { AdmissionStatistics } from "../../engine/service/admission/admission.ts";
 import { AdmissionReporter } from "../status/admission-status.ts";
+import { KeySampler } from "../status/key-sampler.ts";
 import { statusRoutes } from "../status/store-status.ts";
 import { StoreMessages } from "../peers/store-messages.ts";
 import { createStoreDirectory } from "../peers/store-directory.ts";
@@ -178,12 +179,15 @@ class Store {
     const processor = new ProcessorLoad();
     const admission = (): AdmissionStatistics => this.#host.admission.statistics();
     const reporter = new AdmissionReporter(admission, performance.now());
+    const sampler = new KeySampler(() => this.#driver.state);
     this.#host = new StoreHost(opened, {
       logger,
       failed,
       worker: new URL("../jobs/store-worker.js", import.meta.url),
       coprocessor: coprocessorOf(platformPorts),
-      askPlacement: (call) => this.#placement.ask(reporter.withReport(call, performance.now())),
+      askPlacement: (call) =>
+        this.#placement.ask(sampler.withSamples(reporter.withReport(call, performance.now()))),
+      requested: (call) => sampler.observe(call),
       isBusy: () => processor.isBusy(),
       busyMs: () => processor.busyMs(),
       inTransit: () => [...this.#inTransit],

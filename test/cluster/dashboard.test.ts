@@ -9,7 +9,7 @@ import { Model } from "../placement/model.ts";
 import type { Members } from "../../engine/placement/admin/dashboard-types.ts";
 import { connectionOf } from "../../admin/cli/connection.ts";
 import { pdRequest } from "../../admin/cli/pd-http.ts";
-import { connectTxn } from "../../runtime/client/index.ts";
+import { connectRaw, connectTxn } from "../../runtime/client/index.ts";
 import { HeatHistory } from "../../runtime/dashboard/heat-history.ts";
 import { overviewOf } from "../../runtime/dashboard/overview.ts";
 import { afterRun, skip, suite } from "../harness.ts";
@@ -81,7 +81,7 @@ test("the heat map finds the written range, and markup in keys and labels stays 
 test("metrics, zoom and the keyboard work", async () => {
   const page = await open();
   await page.check("[value=size]");
-  await shows(page, ".legend", "MiB");
+  await shows(page, ".legend", " B");
   const canvas = page.locator("canvas");
   await canvas.dragTo(canvas, {
     sourcePosition: { x: 9, y: 110 },
@@ -123,10 +123,22 @@ test("the policy forbids markup from strings, and the API refuses bad requests",
   assert.match(await refusal("overview", "POST"), "405");
 });
 
+test("a hot range of raw keys is a line within its region, whose borders hold for both kinds", async () => {
+  const page = await open();
+  await page.check("[value=writes]");
+  const { client, close } = connectRaw(connection.endpoints, connection.options);
+  const keyOf = (i: number): string => `order/0${i % 5 === 0 ? (i / 5) % 10 : 5}${100 + i}`;
+  await eventually("the range is the hottest", async () => {
+    await Promise.all(Array.from({ length: 50 }, (_, i) => client.put(keyOf(i), "value")));
+    return (await page.innerText(".detail")).includes("order/05 → order/06");
+  }).finally(close);
+  await shows(page, "#regions", "a (raw: a…)");
+});
+
 test("an empty cluster says what is missing", async () => {
   const page = await open();
   const overview = await overviewOf(new Model().member.context, []);
-  const map = await new HeatHistory().heatMap({ metric: "writes", window: "10m" });
+  const map = await new HeatHistory().heatMap({ metric: "writes", window: "10m" }, "both");
   await page.route(/overview$/, (route) => route.fulfill({ json: overview }));
   await page.route(/heat\?/, (route) => route.fulfill({ json: map }));
   await page.check("[value=writes]");

@@ -111,6 +111,8 @@ test("the load of a store counts its peers and the leaders among them", () => {
     size: 2,
     leaderSize: 2,
     pendingPeers: 0,
+    bytes: 0,
+    unmeasured: 2,
   });
   assert.equal(loadOf(registry, 2), {
     peers: 1,
@@ -118,6 +120,8 @@ test("the load of a store counts its peers and the leaders among them", () => {
     size: 1,
     leaderSize: 0,
     pendingPeers: 0,
+    bytes: 0,
+    unmeasured: 1,
   });
   assert.equal(loadOf(registry, 3), {
     peers: 0,
@@ -125,6 +129,8 @@ test("the load of a store counts its peers and the leaders among them", () => {
     size: 0,
     leaderSize: 0,
     pendingPeers: 0,
+    bytes: 0,
+    unmeasured: 0,
   });
 });
 
@@ -195,6 +201,8 @@ test("over random reports it agrees with a plain list", () => {
         size: peers,
         leaderSize: peers,
         pendingPeers: 0,
+        bytes: 0,
+        unmeasured: peers,
       });
       assert.is(regionsOn(registry, store).size, peers);
     }

@@ -10,14 +10,17 @@ import {
   StoreHeartbeatRequest,
   StoreStats,
 } from "../../engine/protocol/gen/pdpb.ts";
-import { SILENT_STORE } from "../../engine/base/problems.ts";
+import { NO_OPERATOR, OPERATOR_TIMED_OUT, SILENT_STORE } from "../../engine/base/problems.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
+import { noteProblem } from "../../engine/placement/schedule/context.ts";
 import { isUnavailable } from "../../runtime/dashboard/health.ts";
 import { HeatHistory, SAMPLE_MS, WINDOWS } from "../../runtime/dashboard/heat-history.ts";
 import { project } from "../../runtime/dashboard/heat-sample.ts";
 import type { Axis, Sample } from "../../runtime/dashboard/heat-sample.ts";
+import { bordersAmong } from "../../runtime/dashboard/key-samples.ts";
 import { overviewOf } from "../../runtime/dashboard/overview.ts";
 import { listRegions } from "../../runtime/dashboard/regions.ts";
+import { decodeBorder } from "../../runtime/dashboard/text.ts";
 import { TrafficMeter } from "../../runtime/dashboard/traffic.ts";
 import { suite } from "../harness.ts";
 
@@ -44,6 +47,7 @@ const sampleOf = (i: number, { starts }: Axis, reads: number): Sample => ({
   startMs: i * SAMPLE_MS,
   endMs: (i + 1) * SAMPLE_MS,
   ranges: starts.map((start) => ({ start, load: [reads, 0, 0, 0, 0] })),
+  keys: { reads: [], writes: [] },
 });
 
 test("health follows the stores, and replies stay small at 12,000 regions", async () => {
@@ -65,7 +69,10 @@ test("health follows the stores, and replies stay small at 12,000 regions", asyn
   const overview = await lose(3);
   const { count, rows } = overview.unhealthyRegions;
   assert.equal([overview.health.status, count, rows.length], ["unavailable", 12_000, 50]);
-  assert.equal([rows[0]?.start, rows[0]?.problems], ["0011999", ["no-quorum", "down-peer"]]);
+  assert.equal(
+    [rows[0]?.start, rows[0]?.problems],
+    ["0011999 (raw: 0011999…)", ["no-quorum", "down-peer"]],
+  );
   assert.ok(JSON.stringify(overview).length < 20_000);
   const filter = { start: EMPTY_KEY, store: undefined, unhealthy: true, limit: 1e9 };
   const page = await listRegions(model.member.context, filter);
@@ -118,18 +125,22 @@ test("a hot region among 10,000 keeps its rate, and unlisted load is spread", as
   // One or two heartbeats for each sample, then none.
   for (let i = 0; i < 13; i++) {
     const heartbeats = i < 12 ? 1 + (i % 2) : 0;
-    for (let n = 0; n < heartbeats; n++) meter.record(stats, registry, i * SAMPLE_MS);
-    const { ranges, axis } = await meter.sample(registry, i * SAMPLE_MS);
+    for (let n = 0; n < heartbeats; n++)
+      meter.record(StoreHeartbeatRequest.make({ stats }), registry, i * SAMPLE_MS);
+    const { ranges, keys, axis } = await meter.sample(registry, i * SAMPLE_MS);
     assert.ok(ranges.length <= 256);
-    history.add({ startMs: i * SAMPLE_MS, endMs: (i + 1) * SAMPLE_MS, ranges }, axis);
+    history.add({ startMs: i * SAMPLE_MS, endMs: (i + 1) * SAMPLE_MS, ranges, keys }, axis);
   }
   const query = { metric: "writes", window: "2h" } as const;
-  const { rows, columns } = await history.heatMap(query);
+  const { rows, columns } = await history.heatMap(query, "raw");
   assert.equal([rows.length, ...columns.map(({ values }) => sum(values))], [127, total, 0]);
-  const zoomed = await history.heatMap({ ...query, from: idAt(6999), to: idAt(7001) });
+  const zoomed = await history.heatMap(
+    { ...query, from: borderAt(6999), to: borderAt(7002) },
+    "raw",
+  );
   assert.equal(zoomed.columns[0]?.values.map(Math.round), [1, 5000, 1]);
-  assert.is(zoomed.rows[1]?.start, "0007000");
-  const sizes = await history.heatMap({ metric: "size", window: "10m", from: 1, to: 2 });
+  assert.is(zoomed.rows[1]?.start, "0007000…");
+  const sizes = await history.heatMap({ metric: "size", window: "10m" }, "raw");
   assert.is(sum(sizes.columns[0]!.values), 10_000 * 100 * 2 ** 20);
 });
 
@@ -153,7 +164,7 @@ test("history is bounded by time and by the size of its keys", async () => {
   for (let i = 0; i < 144 * 130; i++) history.add(sampleOf(i, axis, 2 * (i % 2)), axis);
   const seen = [];
   for (const window of WINDOWS) {
-    const { columns } = await history.heatMap({ metric: "reads", window });
+    const { columns } = await history.heatMap({ metric: "reads", window }, "raw");
     const minutes = (columns.at(-1)!.endMs - columns[0]!.startMs) / 60_000;
     seen.push([columns.length, minutes, columns[0]!.values[0]]);
   }
@@ -165,9 +176,9 @@ test("history is bounded by time and by the size of its keys", async () => {
   const long = axisOf(Array.from({ length: 256 }, (_, i) => String(100 + i).padEnd(8192, "\0")));
   const other = new HeatHistory();
   for (let i = 0; i < 10; i++) other.add(sampleOf(i, long, 1), long);
-  const map = await other.heatMap({ metric: "reads", window: "10m" });
+  const map = await other.heatMap({ metric: "reads", window: "10m" }, "raw");
   assert.is(map.columns.length, 4);
-  assert.ok(JSON.stringify(map).length < 150_000);
+  assert.ok(JSON.stringify(map).length < 180_000);
 });
 
 test("a store's wrong clock is a warning, and a problem if its raw values expire", async () => {
@@ -247,6 +258,51 @@ test("advice about load names the remedy, leaves the cluster healthy, and ends w
   );
   model.run(4500);
   assert.is((await overviewOf(member.context, [])).warnings, undefined, "the store is silent");
+});
+
+test("a report about a failed store, or about the past, is not listed as a problem", async () => {
+  const model = modelOf(3);
+  model.stores[3]!.alive = false;
+  model.run(4500);
+  const { member } = model;
+  const stats = StoreStats.make({ storeId: 1, capacity: 2 ** 40, available: 2 ** 40 });
+  const problems = [3, 4].map((id) => `a peer stays pending: region 9: store ${id} is slow`);
+  const request = StoreHeartbeatRequest.make({ header: member.header, stats, problems });
+  model.stores[0]!.heartbeatAtMs = Number.POSITIVE_INFINITY;
+  member.send("StoreHeartbeat", request, () => undefined);
+  model.run(100);
+  const { context } = member;
+  const subject = `region ${model.regions[0]!.region.id}`;
+  for (const message of [OPERATOR_TIMED_OUT, NO_OPERATOR])
+    noteProblem(context, { message, subject, cause: "some cause", graceMs: 0 });
+  const { health, warnings } = await overviewOf(context, []);
+  assert.equal(health.problems, [
+    "store 4 at store4:20004: disconnected",
+    "1 region with a replica down",
+    `store 1: ${problems[0]}`,
+  ]);
+  assert.equal(warnings, [`${OPERATOR_TIMED_OUT}: ${subject}: some cause`]);
+});
+
+test("rows within a region follow the prefixes of its keys, and are bounded", () => {
+  const digits = Array.from({ length: 1000 }, (_, i) => Key(`order/${1000 + i}`));
+  const tens = Array.from({ length: 9 }, (_, i) => `order/1${i + 1}`);
+  assert.equal(bordersAmong(digits, 48), tens);
+  assert.equal(bordersAmong(digits.map(encodeMemcomparable), 48).map(decodeBorder), tens);
+  const anyKeys = fc.uniqueArray(fc.string({ unit: fc.constantFrom(..."\0ab\xff"), size: "+1" }));
+  fc.assert(
+    fc.property(anyKeys, fc.boolean(), fc.nat(48), (texts, isRaw, most) => {
+      const keys = texts
+        .map(Key)
+        .map((key) => (isRaw ? key : encodeMemcomparable(key)))
+        .sort();
+      const borders = bordersAmong(keys, most);
+      const rows = new Set(keys.map((key) => borders.filter((border) => border <= key).length));
+      assert.ok(borders.length < Math.max(1, most));
+      assert.equal(borders, borders.toSorted());
+      assert.ok(keys.length === 0 || rows.size === borders.length + 1, "each row has a key");
+    }),
+  );
 });
 
 test.run();

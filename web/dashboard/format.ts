@@ -12,6 +12,20 @@ export function bytes(value: number): string {
   return `${count(value / 1024 ** unit)} ${UNITS[unit]}`;
 }
 
+/** The size of `parts` regions or replicas, of which `unmeasured` have reported none. */
+export function partialBytes(value: number, unmeasured: number, parts: number): string {
+  if (unmeasured === 0) return bytes(value);
+  return unmeasured === parts ? "unknown" : `≥ ${bytes(value)}`;
+}
+
+/** Cuts the middle out of a text that has more than `length` characters. */
+export function shortened(text: string, length: number): string {
+  const characters = Array.from(new Intl.Segmenter().segment(text), ({ segment }) => segment);
+  if (characters.length <= length) return text;
+  const half = Math.max(1, Math.floor((length - 1) / 2));
+  return [...characters.slice(0, half), "…", ...characters.slice(-half)].join("");
+}
+
 export const rate = (value: number): string => `${count(value)}/s`;
 export const byteRate = (value: number): string => `${bytes(value)}/s`;
 

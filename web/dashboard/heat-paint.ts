@@ -1,7 +1,7 @@
 /** Draws a heat map: time runs to the right and keys downwards. */
 import type { HeatMap } from "../../engine/placement/admin/dashboard-types.ts";
 import { element } from "../picture/element.ts";
-import { clock } from "./format.ts";
+import { clock, shortened } from "./format.ts";
 import { percent, soft } from "./widgets.ts";
 
 const MIN_SPAN_MS = 60_000;
@@ -56,10 +56,9 @@ function shadesOf(stops: readonly string[]): string[] {
 /** The start keys of evenly spaced rows, cut in the middle to `length` characters. */
 export function keyLabels({ rows }: HeatMap, length: number): HTMLElement[] {
   const step = Math.ceil(rows.length / MAX_KEY_LABELS);
-  const half = Math.max(1, Math.floor((length - 1) / 2));
   return rows.flatMap(({ start }, i) => {
     if (i % step !== 0) return [];
-    const text = start.length <= length ? start : `${start.slice(0, half)}…${start.slice(-half)}`;
+    const text = shortened(start, length);
     const label = start === "" ? soft("start") : element("code", { title: start }, text);
     label.style.top = percent(i / rows.length);
     return [label];

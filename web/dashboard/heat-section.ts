@@ -39,10 +39,24 @@ const ZOOM_ROWS = 4;
 
 const clamp = (index: number, length: number): number => Math.max(0, Math.min(length - 1, index));
 
+/** Takes the valid fields of an address. */
+function queryOf(address: string): URLSearchParams {
+  const fields = new URLSearchParams(address);
+  const query = new URLSearchParams({ metric: "writes", window: "10m" });
+  const take = (name: string, isValid: (value: string) => boolean): void => {
+    const value = fields.get(name);
+    if (value !== null && isValid(value)) query.set(name, value);
+  };
+  take("metric", (value) => Object.hasOwn(METRICS, value));
+  take("window", (value) => Object.hasOwn(WINDOWS, value));
+  for (const bound of ["from", "to"]) take(bound, (value) => /^[\w-]*$/.test(value));
+  return query;
+}
+
 export class HeatSection {
   readonly root: HTMLElement;
-  /** What to ask the server for. */
-  readonly query: URLSearchParams = new URLSearchParams({ metric: "writes", window: "10m" });
+  /** What to ask the server for. The page's address keeps it. */
+  readonly query: URLSearchParams = queryOf(location.hash.slice(1));
   readonly #onQuery: () => void;
   readonly #canvas = element("canvas", { tabindex: "0", role: "img", "aria-label": HELP });
   readonly #keys = box("keys");
@@ -52,13 +66,16 @@ export class HeatSection {
   readonly #detail = box("detail");
   readonly #legend = box("legend");
   readonly #reset = button("All keys", "Show all keys", () => this.#zoom());
-  #map: HeatMap = { metric: "writes", rows: [], columns: [] };
+  #map: HeatMap = { metric: "writes", rows: [], bounds: [], columns: [] };
   #selected: Cell | undefined;
   #dragRow: number | undefined;
 
   constructor(onQuery: () => void) {
-    this.#onQuery = onQuery;
-    this.#reset.hidden = true;
+    this.#onQuery = () => {
+      history.replaceState(null, "", `#${this.query.toString()}`);
+      onQuery();
+    };
+    this.#reset.hidden = !this.query.has("from");
     const note = box("note", soft("drag over rows or double-click to zoom"), this.#reset);
     const choices = [this.#choice("metric", METRICS), this.#choice("window", WINDOWS)];
     const plot = box("plot", this.#canvas, this.#highlight, this.#message);
@@ -186,14 +203,14 @@ export class HeatSection {
 
   /** To the rows from one index to another, or to all keys. */
   #zoom(indexes: readonly number[] = []): void {
-    const { rows } = this.#map;
-    const [first, last] = indexes.map((index) => rows[clamp(index, rows.length)]);
+    const { rows, bounds } = this.#map;
+    const [first, last] = indexes.map((index, i) => bounds[clamp(index, rows.length) + i]);
     if (first === undefined || last === undefined) {
       this.query.delete("from");
       this.query.delete("to");
     } else {
-      this.query.set("from", String(first.firstRegion));
-      this.query.set("to", String(last.lastRegion));
+      this.query.set("from", first);
+      this.query.set("to", last);
     }
     this.#reset.hidden = first === undefined;
     this.#select(undefined);

@@ -68,7 +68,6 @@ async function get<T>(path: string): Promise<T> {
 async function refresh(): Promise<void> {
   clearTimeout(timer);
   const id = ++refreshes;
-  const local = get<Members>("members").catch(() => undefined);
   try {
     const [overview, map] = await Promise.all([
       get<Overview>("overview"),
@@ -76,7 +75,8 @@ async function refresh(): Promise<void> {
     ]);
     if (id === refreshes) show(overview, map);
   } catch (error) {
-    const known = await local;
+    // The member's last poll may be from before the loss of the leader.
+    const known = await get<Members>("members?poll").catch(() => undefined);
     if (id === refreshes) showFailure(error, known);
   }
   if (id === refreshes) timer = setTimeout(() => void refresh(), REFRESH_MS);
@@ -88,7 +88,7 @@ function show(overview: Overview, map: HeatMap): void {
   main.classList.remove("stale");
   const [tone, title] = STATUSES[overview.health.status];
   const { problems } = overview.health;
-  showStatus(tone, title, problems.length > 0 ? problems : ["no problems found"]);
+  showStatus(tone, title, problems.length > 0 ? problems : ["no problems found"], overview.service);
   update(warnings, ...(overview.warnings ?? []).map((line) => element("li", {}, line)));
   update(identity, `${overview.version} · cluster ${overview.clusterId}`);
   update(updated, `updated ${clock(updatedMs)}`);
@@ -106,24 +106,55 @@ function showFailure(error: unknown, local: Members | undefined): void {
     after.unshift(`the data below is from ${clock(updatedMs)}`);
     update(updated, badge("bad", `stale for ${age(Date.now() - updatedMs)}`));
   }
-  const failure = error instanceof HttpFailure ? error : undefined;
-  if (local === undefined) {
-    showStatus("bad", "Connection lost", [`${location.host} does not answer`, ...after]);
-  } else if (failure?.status === 503) {
-    const reached = local.members.filter(({ reachable }) => reachable).length;
-    const reach = `${local.self} reaches ${reached} of ${local.members.length} members`;
-    showStatus("bad", "No placement leader", [`${reach}; a leader needs a majority`, ...after]);
-  } else {
-    const cause = failure?.message ?? "the placement leader does not answer";
-    showStatus("warn", "Not updating", [cause, ...after]);
-  }
+  const [tone, title, cause] = diagnosis(error instanceof HttpFailure ? error : undefined, local);
+  showStatus(tone, title, [cause, ...after]);
 }
 
-function showStatus(tone: Tone, title: string, details: readonly string[]): void {
+/** `failure` is undefined if no reply came, and `local` if the member has not described itself. */
+function diagnosis(
+  failure: HttpFailure | undefined,
+  local: Members | undefined,
+): readonly [tone: Tone, title: string, cause: string] {
+  if (failure?.status === 503 && local !== undefined) {
+    const reached = local.members.filter(({ reachable }) => reachable).length;
+    const reach = `${local.self} reaches ${reached} of ${local.members.length} members`;
+    return 2 * reached > local.members.length
+      ? [
+          "warn",
+          "Waiting for the placement leader",
+          `${failure.message}; ${reach}, which is a majority`,
+        ]
+      : ["bad", "No placement leader", `${reach}; a leader needs a majority`];
+  }
+  if (failure !== undefined) {
+    const title =
+      failure.status === 401 || failure.status === 403 ? "Access denied" : "Not updating";
+    return [
+      "bad",
+      title,
+      `${location.host} answers with status ${failure.status}: ${failure.message}`,
+    ];
+  }
+  return local === undefined
+    ? ["bad", "Connection lost", `${location.host} does not answer`]
+    : ["warn", "Not updating", "the placement leader does not answer"];
+}
+
+function showStatus(
+  tone: Tone,
+  title: string,
+  details: readonly string[],
+  service: readonly string[] = [],
+): void {
   document.title = `${title} · Rutile`;
   status.className = tone;
   const items = details.map((detail) => element("li", {}, detail));
-  update(status, element("strong", {}, title), element("ul", {}, ...items));
+  update(
+    status,
+    element("strong", {}, title),
+    element("p", {}, service.join(" ")),
+    element("ul", {}, ...items),
+  );
 }
 
 function memberBadge({ name, url, leader, reachable, problem }: MemberRow): HTMLElement {

@@ -8,7 +8,7 @@ import type {
   StoreRow,
 } from "../../engine/placement/admin/dashboard-types.ts";
 import { element } from "../picture/element.ts";
-import { age, byteRate, bytes, count, rate } from "./format.ts";
+import { age, byteRate, bytes, count, partialBytes, rate } from "./format.ts";
 import { badge, bar, box, empty, keyRange, soft, table } from "./widgets.ts";
 import type { Content, SectionContent, Tone } from "./widgets.ts";
 
@@ -41,7 +41,7 @@ export function totals({ stores, regions, traffic, ...overview }: Overview): HTM
   return [
     tile("Stores up", count(stores.up), `of ${count(stores.count)}`),
     tile("Regions", count(regions.count), `${count(overview.unhealthyRegions.count)} in trouble`),
-    tile("Data", bytes(regions.sizeBytes), "estimated"),
+    tile("Data", partialBytes(regions.sizeBytes, regions.unmeasured, regions.count), "estimated"),
     tile("Reads", rate(traffic.reads), byteRate(traffic.readBytes)),
     tile("Writes", rate(traffic.writes), byteRate(traffic.writeBytes)),
     tile("Operators", count(overview.operators.count), "running"),
@@ -54,8 +54,8 @@ export function storesSection({ stores }: Overview): SectionContent {
   }
   const body = table(stores.rows, {
     Store: ({ id }) => String(id),
-    State: ({ state, warnings }) =>
-      box("badges", badge(STORE_TONES[state], state), ...warnings.map((w) => badge("warn", w))),
+    State: (store) =>
+      box("badges", stateBadge(store), ...store.warnings.map((w) => badge("warn", w))),
     Address: ({ address }) => element("code", {}, address),
     Labels: ({ labels }) =>
       labels.length === 0
@@ -67,6 +67,12 @@ export function storesSection({ stores }: Overview): SectionContent {
   });
   return { note: cutNote(stores, "first"), body };
 }
+
+/** A new placement leader takes a store for `Up` before it has heard from it. */
+const stateBadge = ({ state, heartbeatAgeMs }: StoreRow): HTMLElement =>
+  state === "Up" && heartbeatAgeMs === undefined
+    ? badge("warn", "Unknown")
+    : badge(STORE_TONES[state], state);
 
 function waiting({ waitMs, refusedPerSecond = 0 }: StoreRow): Content {
   if (waitMs === undefined) return soft("unknown");
@@ -85,7 +91,7 @@ export function balanceSection({ stores: { rows } }: Overview): SectionContent {
   const up = rows.filter(({ state }) => state === "Up");
   const column = (
     field: "leaders" | "replicas" | "sizeBytes" | "reads" | "writes",
-    format: (value: number) => string,
+    format: (value: number, store: StoreRow) => string,
   ): ((store: StoreRow) => Content) => {
     const max = 1.1 * Math.max(1, ...rows.map((store) => store[field] ?? 0));
     const mean = up.reduce((sum, store) => sum + (store[field] ?? 0) / up.length, 0);
@@ -94,7 +100,7 @@ export function balanceSection({ stores: { rows } }: Overview): SectionContent {
       if (value === null) return soft("unknown");
       const tone = store.state === "Up" ? "plain" : STORE_TONES[store.state];
       const mark = mean > 0 ? mean / max : undefined;
-      return box("measure", bar(value / max, tone, mark), format(value));
+      return box("measure", bar(value / max, tone, mark), format(value, store));
     };
   };
   return {
@@ -104,7 +110,9 @@ export function balanceSection({ stores: { rows } }: Overview): SectionContent {
         state === "Up" ? String(id) : badge(STORE_TONES[state], String(id)),
       Leaders: column("leaders", count),
       Replicas: column("replicas", count),
-      Data: column("sizeBytes", bytes),
+      Data: column("sizeBytes", (size, store) =>
+        partialBytes(size, store.unmeasured, store.replicas),
+      ),
       Reads: column("reads", rate),
       Writes: column("writes", rate),
     }),

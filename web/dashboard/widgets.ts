@@ -43,11 +43,16 @@ export function table<Row>(
   );
 }
 
-/** Replaces the children only if they differ, which keeps the reader's selection. */
-export function update(parent: HTMLElement, ...children: readonly Content[]): void {
-  const next = parent.cloneNode() as HTMLElement;
-  next.append(...children);
-  if (!next.isEqualNode(parent)) parent.replaceChildren(...next.childNodes);
+/** Replaces only the nodes that differ, which keeps the reader's selection in the others. */
+export function update(parent: Node, ...children: readonly Content[]): void {
+  const old = [...parent.childNodes];
+  for (const surplus of old.slice(children.length)) surplus.remove();
+  children.forEach((child, i) => {
+    const [before, next] = [old[i], typeof child === "string" ? new Text(child) : child];
+    if (before === undefined) parent.appendChild(next);
+    else if (before.cloneNode().isEqualNode(next.cloneNode())) update(before, ...next.childNodes);
+    else before.replaceWith(next);
+  });
 }
 
 export interface SectionContent {

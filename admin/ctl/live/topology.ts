@@ -58,7 +58,10 @@ export async function stores(flags: SessionFlags): Promise<void> {
         ms === undefined ? "-" : `${Math.round(ms / 1000)}s ago`,
       LEADERS: ({ leaders }) => leaders ?? "-",
       REPLICAS: ({ replicas }) => replicas,
-      SIZE: ({ sizeBytes }) => sizeText(sizeBytes),
+      SIZE: ({ sizeBytes, unmeasured }) =>
+        unmeasured > 0 && sizeBytes === 0
+          ? "-"
+          : `${unmeasured > 0 ? ">" : ""}${sizeText(sizeBytes)}`,
       FREE: (store) => (store.capacityBytes === 0 ? "-" : sizeText(store.availableBytes)),
       LABELS: ({ labels }) => labels.map(({ key, value }) => `${key}=${value}`).join(",") || "-",
     }),
@@ -68,7 +71,11 @@ export async function stores(flags: SessionFlags): Promise<void> {
 
 export async function regions(text: string | undefined, flags: RegionFlags): Promise<void> {
   const list = await fetchRegions(text, flags);
-  const border = (digits: string): string => formatKey(decodeBorder(keyFromHex(digits)), flags);
+  // Without keyspaces, raw keys are compared with the borders as they are stored.
+  const wantsRaw = flags.raw === true && flags.keyspace === undefined;
+  const isRaw = wantsRaw || (text === undefined && list.borders === "raw");
+  const border = (digits: string): string =>
+    formatKey(isRaw ? keyFromHex(digits) : decodeBorder(keyFromHex(digits)), flags);
   const rows = list.regions.map((row) => ({
     ...row,
     start: border(row.start),
@@ -77,7 +84,9 @@ export async function regions(text: string | undefined, flags: RegionFlags): Pro
     endHex: row.end,
   }));
   const cell = (digits: string, keyspace: BorderKeyspace | undefined): string =>
-    namedBorder(keyFromHex(digits), keyspace, (key) => formatKey(key, flags));
+    keyspace === undefined
+      ? border(digits)
+      : namedBorder(keyFromHex(digits), keyspace, (key) => formatKey(key, flags));
   const cursor =
     list.next === undefined ? null : formatCursor({ ts: 0n, key: keyFromHex(list.next) });
   print(flags, { regions: rows, cursor }, () =>
@@ -92,6 +101,15 @@ export async function regions(text: string | undefined, flags: RegionFlags): Pro
       PROBLEMS: ({ problems }) => problems.join(",") || "-",
     }),
   );
+  const isDecoded = (digits: string): boolean =>
+    decodeBorder(keyFromHex(digits)) !== keyFromHex(digits);
+  if (
+    !isRaw &&
+    text === undefined &&
+    list.borders === "both" &&
+    rows.some((row) => isDecoded(row.startHex) || isDecoded(row.endHex))
+  )
+    note(flags, "these are the borders for transactional keys: --raw shows those for raw keys");
   notePage(flags, "regions", rows.length, cursor);
   if (rows.length === 0 && (text ?? flags.id) !== undefined) process.exitCode = EXIT.negative;
 }
@@ -102,9 +120,7 @@ function fetchRegions(text: string | undefined, flags: RegionFlags): Promise<Reg
   if ([key, flags.id, store ?? unhealthy ?? cursor].filter((one) => one !== undefined).length > 1) {
     usage("a key or --id selects one region, and takes no other filter");
   }
-  if (key === undefined && (flags.raw ?? flags.keyspace) !== undefined) {
-    usage("--raw and --keyspace need a key");
-  }
+  if (key === undefined && flags.keyspace !== undefined) usage("--keyspace needs a key");
   return withSession(flags, async ({ connection, cluster, backoff }) => {
     const id =
       key === undefined ? flags.id : (await cluster.locate(backoff(), key)).route.region.id;

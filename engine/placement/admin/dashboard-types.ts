@@ -56,6 +56,8 @@ export interface StoreRow extends Traffic {
   readonly leaders: number | null;
   readonly replicas: number;
   readonly sizeBytes: UncompressedBytes;
+  /** The replicas that `sizeBytes` leaves out, because their size is not reported yet. */
+  readonly unmeasured: number;
   readonly capacityBytes: StoredBytes;
   readonly availableBytes: StoredBytes;
   /** Absent or 0 if the store or PD runs release 0.6.0 or an older one. */
@@ -106,7 +108,14 @@ export interface RegionRow {
   readonly problems: readonly RegionProblem[];
 }
 
+/**
+ * The keys that region borders lie between. Without keyspaces, a raw key is compared with the
+ * stored border, and a transactional key with the decoded one. `both` includes "not known".
+ */
+export type BorderKind = "raw" | "transactional" | "both";
+
 export interface RegionList {
+  readonly borders: BorderKind;
   readonly regions: readonly RegionRow[];
   /** The start key of the next matching region, in hex. */
   readonly next: string | undefined;
@@ -133,6 +142,10 @@ export interface Overview {
   readonly clusterId: string;
   readonly version: string;
   readonly health: Health;
+  /**
+   * Whether the data is served, and then what one more loss would do. A leader of 0.13.0 omits it.
+   */
+  readonly service?: readonly string[];
   /** Warnings do not affect the health. The field is absent if there are none. */
   readonly warnings?: readonly string[];
   readonly members: readonly MemberRow[];
@@ -141,6 +154,8 @@ export interface Overview {
   readonly regions: {
     readonly count: number;
     readonly sizeBytes: number;
+    /** The regions that `sizeBytes` leaves out, because their size is not reported yet. */
+    readonly unmeasured: number;
     readonly problems: Readonly<Record<RegionProblem, number>>;
   };
   readonly unhealthyRegions: Listing<RegionRow>;
@@ -151,25 +166,26 @@ export interface Overview {
 export type HeatMetric = keyof Traffic | "size";
 export type HeatWindow = "10m" | "2h" | "24h";
 
-/** Adjacent regions. The keys are shortened text. */
+/** Adjacent regions, or a part of one. The keys are shortened text. */
 export interface HeatRow {
   readonly start: string;
   readonly end: string;
   readonly regions: number;
   readonly firstRegion: number;
-  readonly lastRegion: number;
 }
 
 export interface HeatColumn {
   readonly startMs: number;
   readonly endMs: number;
-  /** The sum over each row's regions. */
+  /** The sum over each row. */
   readonly values: readonly number[];
 }
 
 export interface HeatMap {
   readonly metric: HeatMetric;
   readonly rows: readonly HeatRow[];
+  /** The start of each row and the end of the last, as `from` and `to` of a query take them. */
+  readonly bounds: readonly string[];
   readonly columns: readonly HeatColumn[];
 }
 

@@ -257,6 +257,9 @@ export function storeHeartbeat(context: CallContext, request: StoreHeartbeatRequ
       ...request.load,
       hotspots: request.load.hotspots.slice(0, MAX_PROBLEMS),
       unsplittableRegions: request.load.unsplittableRegions.slice(0, MAX_PROBLEMS),
+      // Only the heat map uses them, and it reads them from the call.
+      readSamples: [],
+      writeSamples: [],
     },
   };
   context.leadership = {

@@ -56,6 +56,7 @@ export function regionHeartbeat(context: CallContext, request: RegionHeartbeatRe
     downPeers: request.downPeers,
     approximateSize: kept?.approximateSize ?? mebibytes(request.approximateSize),
     approximateKeys: kept?.approximateKeys ?? request.approximateKeys,
+    approximateBytes: kept?.approximateBytes ?? request.approximateSize,
   };
   if (!learn(context, info)) {
     const message = `region is stale: region ${region.id} at version ${versionOf(region)}`;
@@ -187,6 +188,7 @@ function learnSplit(context: CallContext, regions: readonly Region[]): void {
       downPeers: [],
       approximateSize: 0,
       approximateKeys: 0,
+      approximateBytes: 0,
     });
   }
 }

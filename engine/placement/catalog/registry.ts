@@ -28,6 +28,8 @@ export interface RegionInfo {
   /** Size in MiB and number of keys, as estimated by the store. */
   readonly approximateSize: number;
   readonly approximateKeys: number;
+  /** The size before it was rounded for the schedulers. It is 0 until the store has measured it. */
+  readonly approximateBytes: number;
 }
 
 /** What one store carries, as far as the registry knows. */
@@ -38,6 +40,9 @@ export interface StoreLoad {
   readonly size: number;
   readonly leaderSize: number;
   readonly pendingPeers: number;
+  /** The sum of `approximateBytes`, and the number of peers whose regions have none. */
+  readonly bytes: number;
+  readonly unmeasured: number;
 }
 
 export interface Registry {
@@ -51,7 +56,15 @@ export interface Registry {
   readonly byStore: IdMap<IdMap<number>>;
 }
 
-export const NO_LOAD: StoreLoad = { peers: 0, leaders: 0, size: 0, leaderSize: 0, pendingPeers: 0 };
+export const NO_LOAD: StoreLoad = {
+  peers: 0,
+  leaders: 0,
+  size: 0,
+  leaderSize: 0,
+  pendingPeers: 0,
+  bytes: 0,
+  unmeasured: 0,
+};
 
 export const emptyRegistry = (): Registry => ({
   byStart: tree.empty(),
@@ -71,6 +84,7 @@ export const unreported = (region: Region): RegionInfo => ({
   downPeers: NONE,
   approximateSize: 0,
   approximateKeys: 0,
+  approximateBytes: 0,
 });
 
 /**
@@ -121,6 +135,7 @@ const isSameReport = (a: RegionInfo, b: RegionInfo): boolean =>
   a.term === b.term &&
   a.leader?.id === b.leader?.id &&
   a.approximateSize === b.approximateSize &&
+  a.approximateBytes === b.approximateBytes &&
   a.approximateKeys === b.approximateKeys &&
   a.pendingPeers.length + b.pendingPeers.length + a.downPeers.length + b.downPeers.length === 0 &&
   !isNewerEpoch(b.region, a.region) &&
@@ -277,6 +292,8 @@ function loadOfPeer(info: RegionInfo, peer: Peer): StoreLoad {
     size: sizeOf(info),
     leaderSize: leaders * sizeOf(info),
     pendingPeers,
+    bytes: info.approximateBytes,
+    unmeasured: Number(info.approximateBytes === 0),
   };
 }
 
@@ -288,6 +305,7 @@ function adjust(
 ): IdMap<StoreLoad> {
   if (
     removed.size === added.size &&
+    removed.bytes === added.bytes &&
     removed.leaders === added.leaders &&
     removed.pendingPeers === added.pendingPeers
   )
@@ -299,5 +317,7 @@ function adjust(
     size: load.size - removed.size + added.size,
     leaderSize: load.leaderSize - removed.leaderSize + added.leaderSize,
     pendingPeers: load.pendingPeers - removed.pendingPeers + added.pendingPeers,
+    bytes: load.bytes - removed.bytes + added.bytes,
+    unmeasured: load.unmeasured - removed.unmeasured + added.unmeasured,
   });
 }

@@ -36,7 +36,7 @@ export function withSamples(turn: LoadTurn, events: readonly FlowEvent[]): Candi
     for (let i = 0; i < count; i++) {
       const fraction = (taken++ * GOLDEN_RATIO) % 1;
       const call = calls[Math.floor(((i + fraction) * calls.length) / count)]!;
-      const sample = sampleOf(turn, call, fraction);
+      const sample = sampleOf(turn.regionConfig, call, fraction);
       if (sample === undefined) continue;
       samples.push(sample);
       bytes += keyBytes(sample);
@@ -54,8 +54,8 @@ const keyBytes = ({ key, first, last }: Sample): number =>
   first === last ? key.length : key.length + first.length + last.length;
 
 /** `fraction` selects the key that stands for a request with several. */
-function sampleOf(
-  { regionConfig }: LoadTurn,
+export function sampleOf(
+  regionConfig: LoadTurn["regionConfig"],
   call: TikvCall,
   fraction: number,
 ): Sample | undefined {

@@ -1,7 +1,12 @@
 /** Searches for raw keys without reading the tables that hold only transactional data. */
+import { EMPTY_KEY } from "../../base/bytes.ts";
+import { isEncodedKey } from "../../base/memcomparable.ts";
 import type { KeyRange } from "../../base/range.ts";
+import { estimateCounts } from "../../base/tree-estimates.ts";
+import * as tree from "../../base/tree.ts";
 import { columnFamily } from "../../raw/request.ts";
 import { meets, overlapping } from "../../storage/lsm/run.ts";
+import { sourcesOf } from "../../storage/lsm/size-estimates.ts";
 import type { Stack } from "../../storage/lsm/types.ts";
 import { versionOf } from "../../storage/lsm/version.ts";
 import type { TableMeta } from "../../storage/table/types.ts";
@@ -9,6 +14,9 @@ import type { ColumnFamily } from "../../storage/types.ts";
 import type { ReadTask } from "./task.ts";
 
 type Read = Pick<ReadTask, "call" | "snapshot">;
+
+/** `hasRawKeys` looks at about so many keys of a memtable. */
+const PROBES = 64;
 
 const tablesIn = (stack: Stack, cf: ColumnFamily, range: KeyRange): (readonly TableMeta[])[] =>
   stack.version.levels[cf].map((run, level) =>
@@ -40,4 +48,16 @@ export function forRawKeySearch(read: Read): Read {
   const stack = withRawTables(snapshot.stack, cf, snapshot.bounds);
   const hasTables = stack.version.levels[cf].some((run) => run.length > 0);
   return hasTables ? read : { call, snapshot: { ...snapshot, stack } };
+}
+
+/** Whether `default` seems to have raw keys. A few among a memtable's long values may be missed. */
+export function hasRawKeys(stack: Stack): boolean {
+  return [...sourcesOf(stack, "default", { start: EMPTY_KEY, end: EMPTY_KEY })].some((source) => {
+    if (!("arena" in source)) return source.some(({ summary }) => summary?.hasRawKeys ?? true);
+    const entries = source.entries.default;
+    return estimateCounts(entries, EMPTY_KEY, EMPTY_KEY, entries.size / PROBES).some(({ key }) => {
+      const cursor = tree.seek(entries, key);
+      return cursor.valid && !isEncodedKey(cursor.key);
+    });
+  });
 }

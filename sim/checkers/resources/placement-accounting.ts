@@ -64,11 +64,12 @@ function registryProblem({ byStart, ids, loads, byStore }: Registry): Problem {
       return `has a region that overlaps region ${region.id}`;
     end = region.endKey;
     const size = info.approximateSize || 1;
+    const bytes = info.approximateBytes;
     for (const { id, storeId } of region.peers) {
       const leaders = Number(id === leader?.id);
       const pending = Number(pendingPeers.some((peer) => peer.id === id));
       const leaderSize = leaders * size;
-      add(sums, storeId, { peers: 1, leaders, size, leaderSize, pendingPeers: pending });
+      add(sums, storeId, { peers: 1, leaders, size, leaderSize, pendingPeers: pending, bytes });
       if (idMap.get(idMap.get(byStore, storeId) ?? idMap.empty(), region.id) === undefined)
         return `does not list region ${region.id} under store ${storeId}`;
     }
@@ -79,7 +80,14 @@ function registryProblem({ byStart, ids, loads, byStore }: Registry): Problem {
         return `lists region ${id} under store ${store}, which has no peer of it`;
     }
   }
-  return sumsProblem(loads, sums, ["peers", "leaders", "size", "leaderSize", "pendingPeers"]);
+  return sumsProblem(loads, sums, [
+    "peers",
+    "leaders",
+    "size",
+    "leaderSize",
+    "pendingPeers",
+    "bytes",
+  ]);
 }
 
 function operatorProblem({ running, runningCounts, activity }: Scheduling): Problem {

@@ -1,4 +1,5 @@
 /** Reports a region that needs a repair for which no operator can be made, with the cause. */
+import { NO_OPERATOR } from "../../../base/problems.ts";
 import { isVoter } from "../../catalog/peer.ts";
 import type { RegionInfo } from "../../catalog/registry.ts";
 import {
@@ -39,7 +40,7 @@ export function noteUnrepaired(context: FilterContext, info: RegionInfo, fit: Re
     leaderObstacle(context, info) ??
     "too few of its voters are healthy, or a schedule.enable-* setting forbids the repair";
   noteProblem(context, {
-    message: "no operator can be made",
+    message: NO_OPERATOR,
     subject: `region ${id}`,
     cause: `${need}, but ${obstacle}`,
     graceMs: GRACE_MS,

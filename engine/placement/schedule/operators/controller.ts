@@ -2,6 +2,7 @@
  * The operator controller: admits operators under the schedule and store limits, and keeps their
  * counts and pending influence. A region has at most one running operator.
  */
+import { OPERATOR_TIMED_OUT } from "../../../base/problems.ts";
 import { assert } from "../../../base/assert.ts";
 import { idKey } from "../../../base/big-endian.ts";
 import type { Key } from "../../../base/bytes.ts";
@@ -141,7 +142,7 @@ export function finishOperator(
     const step = plan.steps[current];
     const cause = `${plan.description} did not get past ${step === undefined ? "its end" : describeStep(step)}`;
     noteProblem(context, {
-      message: "an operator timed out",
+      message: OPERATOR_TIMED_OUT,
       subject: `region ${region}`,
       cause,
       graceMs: 0,
