@@ -16,6 +16,7 @@ import { type BoundFlags, parseBounds, parseKey, parsePrefix, subspaceHint } fro
 import { type Connection, type ConnectionFlags, connectionOf } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { reachCluster } from "../cli/pd-http.ts";
+import { repairOfFlags } from "../collections/option.ts";
 import { printableJson } from "../../runtime/printable.ts";
 import type { Address } from "../../runtime/network/address.ts";
 import {
@@ -93,6 +94,7 @@ export interface RestoreFlags extends CommonFlags {
   readonly at?: Timestamp | "latest" | "snapshot";
   readonly allowInexact?: true;
   readonly allowEarlyExpiry?: true;
+  readonly repair?: string;
 }
 
 /** A resumed restore does not need the barrier of an earlier run. */
@@ -186,6 +188,7 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     onWays(taken: RestoreWays) {
       if (flags.dataDir === undefined) ways.push(...describeRestoreWays(taken));
     },
+    repair: await repairOfFlags(flags),
     at,
     mode: modeOf(flags),
     fromKeyspace: flags.fromKeyspace,

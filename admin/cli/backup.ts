@@ -1,6 +1,7 @@
 /** The flags of `rutile backup` and `rutile restore`. Nodes do not load the actions. */
 import { type Command, Option } from "commander";
 import type { BackupFlags, RestoreFlags } from "../backup/commands.ts";
+import { repairOption } from "../collections/option.ts";
 import { encodingOption } from "./bytes.ts";
 import { addConnectionFlags } from "./connection.ts";
 import { runCommand } from "./failure.ts";
@@ -86,6 +87,7 @@ export function addRestore(program: Command): void {
       "--replace",
       "make a range that is not empty equal to the backup; deletes its other keys",
     )
+    .addOption(repairOption())
     .option("--add-prefix <key>", "put this before every restored key")
     .option("--base <directory>", "where a base of the backup has moved; repeatable", append)
     .option("--placement", "restore resource groups, rules, region labels and etcd keys, or fail")

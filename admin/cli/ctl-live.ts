@@ -19,7 +19,7 @@ import { runCommand } from "./failure.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
 import { watch } from "../ctl/live/watch.ts";
 import { put, remove } from "../ctl/live/writes.ts";
-import { collectionOption } from "../collections/option.ts";
+import { collectionOption, repairOption } from "../collections/option.ts";
 import {
   examples,
   INDEX,
@@ -31,7 +31,7 @@ import {
 
 const GROUP = "On a running cluster:";
 const COLLECTIONS_GROUP =
-  "For collections (see also --collection of get, put, delete, scan, import and export):";
+  "Collections (get, put, delete, scan, import and export take --collection):";
 const KEYSPACE = new Option("--keyspace <name>", "the keyspace, in a cluster with API version 2");
 const KEYS = [encodingOption(), KEYSPACE];
 const RAW = new Option("--raw", "raw data instead of transactional data");
@@ -180,6 +180,7 @@ export function addLiveCommands(ctl: Command): void {
     RAW,
     CF,
     new Option("--overwrite", "replace the values of keys that exist"),
+    repairOption(),
     KEYSPACE,
     EMBEDDED,
   ]).hook("preAction", refuseTwoTargets);

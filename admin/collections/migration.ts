@@ -4,10 +4,11 @@ import type {
   MigrationPlan,
   MigrationProgress,
 } from "../../engine/client/collections/migration-types.ts";
+import { unlessDenied } from "../../engine/client/collections/nesting.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import {
-  type IndexesToBuild,
   readDefinitions,
+  type Repair,
   type Target,
   toBuild,
 } from "../../runtime/backup/collection-definitions.ts";
@@ -17,9 +18,6 @@ import { counted, reportProgress } from "../backup/progress.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { type LoadedCollection, loadCollections } from "./load.ts";
 import { statusOf } from "./search.ts";
-
-/** Repairs the indexes that a restore or an import has marked, and returns those that it cannot. */
-export type Repair = (target: Target, marked: IndexesToBuild) => Promise<IndexesToBuild>;
 
 const DOING: Readonly<Record<MigrationProgress["step"], string>> = {
   plan: "examining",
@@ -64,31 +62,41 @@ export async function runMigration(
   }
 }
 
-/** Loads the file at once, so that a mistake in it stops the command before its writes. */
 export const loadRepair = async (reference: string): Promise<Repair> =>
   repairOf(await loadCollections(reference), reference);
 
+/** It also repairs the marks of an earlier command that was interrupted. */
 export function repairOf(all: readonly LoadedCollection[], reference: string): Repair {
   return async (target, { collections }) => {
-    const prefixes = collections.map(({ prefix }) => prefix);
-    const concerned = all.filter(({ declaration }) =>
-      prefixes.includes(declaration.layout.records.start),
+    const marked: LoadedCollection[] = [];
+    for (const one of all) {
+      const prefix = one.declaration.layout.records.start;
+      // A grant may cover only some of the file's collections.
+      const found = await readDefinitions(target, [prefix]).catch(unlessDenied);
+      if (found?.get(prefix)?.some((index) => statusOf(index) === "marked")) marked.push(one);
+    }
+    const plans = await runMigration(target, marked, { repairOnly: true }).catch(
+      (error: unknown) => {
+        if (error instanceof ClientError || error instanceof CommandError)
+          error.message = `the keys are changed, but the repair has failed, and rutile ctl migrate ${reference} continues it: ${error.message}`;
+        throw error;
+      },
     );
-    await runMigration(target, concerned, { repairOnly: true }).catch((error: unknown) => {
-      if (error instanceof ClientError || error instanceof CommandError)
-        error.message = `the keys are changed, but the repair has failed, and rutile ctl migrate ${reference} continues it: ${error.message}`;
-      throw error;
-    });
-    const stored = await readDefinitions(target, prefixes);
-    return toBuild(
-      collections.map(({ prefix, indexes }) => ({
-        prefix,
-        indexes: indexes.filter(({ name }) => {
-          const index = stored.get(prefix)?.find((one) => one.name === name);
-          return index === undefined || statusOf(index) !== "ready";
-        }),
-      })),
+    const stored = await readDefinitions(
+      target,
+      collections.map(({ prefix }) => prefix),
     );
+    const left = collections.map(({ prefix, indexes }) => ({
+      prefix,
+      indexes: indexes.filter(({ name }) => {
+        const index = stored.get(prefix)?.find((one) => one.name === name);
+        return index === undefined || statusOf(index) !== "ready";
+      }),
+    }));
+    const repaired = plans
+      .flatMap(({ indexes }) => indexes)
+      .filter(({ action }) => action === "repair");
+    return { ...toBuild(left), repaired: repaired.length };
   };
 }
 

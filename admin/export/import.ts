@@ -16,6 +16,7 @@ import {
 import { plural } from "../../runtime/text.ts";
 import { warn } from "../backup/progress.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
+import { repairOfFlags } from "../collections/option.ts";
 import { print } from "../ctl/live/output.ts";
 import { ImportedCollections } from "./collections.ts";
 import { type DataSet, type DataSetFlags, withDataSet, withNewDataSet } from "./data-set.ts";
@@ -26,6 +27,7 @@ import { Spool } from "./spool.ts";
 
 export interface ImportFlags extends DataSetFlags {
   readonly overwrite?: true;
+  readonly repair?: string;
 }
 
 interface Job {
@@ -52,6 +54,7 @@ export async function importKeys(path: string, flags: ImportFlags): Promise<void
   const counts = { keys: 0, present: 0, expired: 0 };
   const status = { progress: NOTHING_IMPORTED };
   const isRaw = flags.raw === true;
+  const repair = await repairOfFlags(flags);
   const input = new Input(path, "key", (chunks) => readBatches(chunks, isRaw));
   const digests = new Spool();
   const overwrite = flags.overwrite === true;
@@ -72,8 +75,12 @@ export async function importKeys(path: string, flags: ImportFlags): Promise<void
       };
       const largest = await check(job, new RepeatFinder(digests));
       indexes = collections.indexesToBuild("complete");
-      indexWarnings(indexes, "import").forEach(warn);
+      if (repair === undefined) indexWarnings(indexes, "import").forEach(warn);
       await writeMarked(job, largest);
+      if (repair === undefined || data.target === undefined) return;
+      status.progress = "all keys were imported";
+      indexes = await repair(data.target, indexes);
+      indexWarnings(indexes, "import").forEach(warn);
     });
   } catch (error) {
     if (error instanceof CommandError || error instanceof ClientError)

@@ -38,7 +38,14 @@ export interface AffectedCollection {
 
 export interface IndexesToBuild {
   readonly collections: readonly AffectedCollection[];
+  /** The number of other indexes, which a `Repair` has made ready. */
+  readonly repaired?: number;
 }
+
+/**
+ * Repairs marked indexes with the user's declarations. Returns those of `marked` that it cannot.
+ */
+export type Repair = (target: Target, marked: IndexesToBuild) => Promise<IndexesToBuild>;
 
 export const NO_INDEXES: IndexesToBuild = { collections: [] };
 
@@ -102,7 +109,7 @@ export function indexWarnings(
 ): string[] {
   const warnings = collections.slice(0, MAX_NAMED_COLLECTIONS).map(({ prefix, indexes }) => {
     const calls = indexes.map(({ name }) => buildCallOf(name)).join(", ");
-    return `this ${command} spoils indexes of collection ${collectionText(prefix)}, which then refuse calls whose answer could be wrong: after its end, call ${calls}`;
+    return `this ${command} spoils indexes of collection ${collectionText(prefix)}, which then refuse calls whose answer could be wrong: after its end, run rutile ctl migrate FILE, or call ${calls}`;
   });
   const more = collections.length - warnings.length;
   if (more > 0)
@@ -111,14 +118,17 @@ export function indexWarnings(
 }
 
 /** For the summary line. */
-export function indexClauses({ collections }: IndexesToBuild): string[] {
+export function indexClauses({ collections, repaired = 0 }: IndexesToBuild): string[] {
   const count = collections.reduce((sum, { indexes }) => sum + indexes.length, 0);
-  if (count === 0) return [];
-  return [count === 1 ? "1 index needs a build" : `${count} indexes need a build`];
+  const done =
+    repaired === 0 ? [] : [`repaired ${repaired === 1 ? "1 index" : `${repaired} indexes`}`];
+  if (count === 0) return done;
+  return [...done, count === 1 ? "1 index needs a build" : `${count} indexes need a build`];
 }
 
-/** For the JSON output, which has the field only if there is something to report. */
-export const indexFields = ({ collections }: IndexesToBuild): object => ({
+/** For the JSON output, which has a field only if there is something to report. */
+export const indexFields = ({ collections, repaired = 0 }: IndexesToBuild): object => ({
+  ...(repaired > 0 && { indexesRepaired: repaired }),
   ...(collections.length > 0 && {
     indexesToBuild: collections.flatMap(({ prefix, indexes }) =>
       indexes.map(({ name, state }) => ({

@@ -30,6 +30,7 @@ import {
   NO_INDEXES,
   parseDefinition,
   readDefinitions,
+  type Repair,
   toBuild,
 } from "./collection-definitions.ts";
 
@@ -46,7 +47,7 @@ const NO_CUT: Cut = { indexes: NO_INDEXES, spoiling: [] };
  */
 export async function restoreWithMarks(
   run: Run,
-  request: RestoreRequest,
+  request: RestoreRequest & { readonly repair?: Repair | undefined },
   restored: Chain,
   warn: (text: string) => void,
 ): Promise<{ readonly result: RestoreResult; readonly indexes: IndexesToBuild }> {
@@ -66,11 +67,16 @@ export async function restoreWithMarks(
     },
     aroundWrites(write) {
       const { indexes, spoiling, target } = cut;
-      indexWarnings(indexes, "restore").forEach(warn);
+      if (request.repair === undefined) indexWarnings(indexes, "restore").forEach(warn);
       if (target === undefined) return write();
       return whileMarked(target.client, spoiling, target.options, write, hasChanged);
     },
   });
+  if (request.repair !== undefined && cut.target !== undefined) {
+    const left = await request.repair(cut.target, hasChanged(result) ? cut.indexes : NO_INDEXES);
+    indexWarnings(left, "restore").forEach(warn);
+    return { result, indexes: left };
+  }
   if (hasChanged(result)) return { result, indexes: cut.indexes };
   if (cut.indexes.collections.length > 0) warn("no key has changed, so no index needs a build");
   return { result, indexes: NO_INDEXES };

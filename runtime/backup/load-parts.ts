@@ -55,7 +55,10 @@ export async function loadParts(run: Run, request: PartsRequest): Promise<Loaded
       `cannot restore the ${describeScope(part)}: ${error.message}. To restore less, add --transactional${others}`,
     );
   });
-  const indexes = { collections: done.flatMap((one) => one.indexes.collections) };
+  const indexes = {
+    collections: done.flatMap((one) => one.indexes.collections),
+    repaired: done.reduce((sum, one) => sum + (one.indexes.repaired ?? 0), 0),
+  };
   const [first] = done as [Loaded];
   const hasLog =
     request.at !== "snapshot" && !isSnapshot && (await lastSegmentNumber(chain[0])) > 0;

@@ -7,7 +7,7 @@ import { refuse, type Run } from "../../engine/client/backup/ports.ts";
 import type { RestoreRequest, RestoreResult } from "../../engine/client/backup/restore.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { CLUSTER_FILE, type ClusterFile, countsOf, readClusterFile } from "./cluster-file.ts";
-import type { IndexesToBuild } from "./collection-definitions.ts";
+import type { IndexesToBuild, Repair } from "./collection-definitions.ts";
 import { restoreWithMarks } from "./cut-collections.ts";
 import { type Point, withPoint } from "./point.ts";
 import { leadOf, leftOutOf } from "./warnings.ts";
@@ -19,6 +19,7 @@ export interface LoadRequest extends RestoreRequest {
   /** An embedded database is a new one, unless `replace` is set. */
   readonly isEmbedded: boolean;
   readonly warn: (text: string) => void;
+  readonly repair?: Repair | undefined;
 }
 
 export interface Loaded {

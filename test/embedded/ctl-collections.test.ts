@@ -2,13 +2,15 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { Command } from "commander";
 import * as assert from "uvu/assert";
+import { addRestore } from "../../admin/cli/backup.ts";
 import { findCollections } from "../../admin/collections/search.ts";
 import { EVERYWHERE } from "../../engine/base/range.ts";
 import { collectionText } from "../../runtime/backup/collection-definitions.ts";
 import { codecs, type Collection, collection, subspace } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
-import { type Ctl, ctlWith } from "../runtime/ctl-command.ts";
+import { type Ctl, ctlWith, runInProcess } from "../runtime/ctl-command.ts";
 import { scratch, using } from "./databases.ts";
 
 const test = suite("embedded: ctl with collections");
@@ -154,6 +156,24 @@ test("a damaged record is deleted only with --damaged, which repairs the indexes
   await ctl.says(`delete ["a",2] --damaged ${one}`, /^2 .*no damaged record/);
   await ctl.says(`delete ["a",1] --damaged ${one}`, /^0 OK/);
   assert.is(await ctl(`count --index byCode ${one}`), "0 5\n");
+});
+
+test("a partial restore or import with --repair leaves the indexes ready", async () => {
+  const ctl = await shop();
+  const [backup, file] = [join(scratch(), "backup"), join(scratch(), "b.jsonl")];
+  await ctl.says(`export ${file} --encoding tuple --prefix ["items","b"]`, /^0 exported 2 keys/);
+  await using(ctl.path, (database) => database.backup(backup));
+  await ctl.says(`delete --prefix [] ${one}`, /^0 deleted 6 records/);
+  await ctl.says(`import ${file} --repair missing.mjs`, /^2 .*cannot load missing.mjs/);
+  assert.is(await ctl(`import ${file} --repair ${ONE}`), "0 imported 2 keys; repaired 1 index\n");
+  assert.is(await ctl(`count --index byCode ${one}`), "0 2\n");
+  const program = new Command("rutile");
+  addRestore(program);
+  const range = '--encoding tuple --prefix ["items","a"] --replace --at snapshot --quiet';
+  const line = `restore ${backup} ${range} --repair ${ONE} --data-dir ${ctl.path}`;
+  const { status, output } = await runInProcess(program, line.split(" "));
+  assert.ok(status === 0 && output.endsWith("; repaired 1 index\n"), output);
+  assert.is(await ctl(`count --index byCode ${one}`), "0 6\n");
 });
 
 test("the search skips the keys of collections, and finds those among a subspace's keys", () =>

@@ -95,7 +95,7 @@ async function deleteDamaged(
       commit(session, (t) => t.delete(bytes)),
     );
     const left = await repairOf([loaded], flags.collection)(target, toBuild([{ prefix, indexes }]));
-    for (const clause of indexClauses(left)) warn(clause);
+    for (const clause of indexClauses({ ...left, repaired: 0 })) warn(clause);
     return deletedAt;
   });
   printWrite(flags, loaded.json.keyToJson(key), commitTs);
