@@ -8,7 +8,7 @@ import type { Declare } from "./options.ts";
 
 /** Loaded when they are wanted, as one must not weigh on another. */
 const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Declare }>>> = {
-  app: () => import("./app.ts"),
+  features: () => import("./features.ts"),
   chaos: () => import("./chaos.ts"),
   counts: () => import("./counts.ts"),
   usual: () => import("./usual.ts"),
@@ -28,7 +28,6 @@ const BENCHMARKS: Readonly<Record<string, () => Promise<{ readonly declare: Decl
   sql: () => import("./sql.ts"),
   tpcc: () => import("./tpcc.ts"),
   txn: () => import("./txn.ts"),
-  embedded: () => import("./embedded.ts"),
 };
 
 const args = process.argv.slice(2);

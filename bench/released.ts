@@ -1,7 +1,7 @@
 /** Releases and other commits of Rutile, built, for upgrade tests and comparisons. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
-import { renameSync, rmSync, writeFileSync } from "node:fs";
+import { renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildSync } from "esbuild";
@@ -25,7 +25,9 @@ export const RELEASES = {
 
 export type Release = keyof typeof RELEASES;
 
-const ROOT = fileURLToPath(new URL("../../", import.meta.url));
+export const LAST_RELEASE: Release = Object.keys(RELEASES).at(-1) as Release;
+
+export const ROOT: string = fileURLToPath(new URL("../../", import.meta.url));
 const CLI = "dist/runtime/cli.js";
 /** What the binary may load. */
 const FOLDERS = ["engine", "runtime", "admin", "cli", "sim", "scenarios", "simhost", "chaos"];
@@ -63,23 +65,55 @@ export function resolveCommit(name: string): string | undefined {
 
 /** The `cli.js` of the commit with this hash, built once. Undefined if the history lacks it. */
 export function builtCli(commit: string): string | undefined {
+  const built = builtOnce(commit, commit, (checkout) => {
+    const target = join(checkout, "package");
+    transpile(checkout, target);
+    bundleNodes(join(target, "dist"));
+    return target;
+  });
+  return built && join(built, CLI);
+}
+
+/**
+ * A checkout of a release or a commit after its own `npm run build`. That takes longer than
+ * `builtCli`, but gives the libraries and the start of processes that users have.
+ */
+export function packagedCheckout(name: string): string | undefined {
+  const release = Object.hasOwn(RELEASES, name) ? RELEASES[name as Release] : undefined;
+  const given = release && process.env[release.variable];
+  if (given !== undefined) return resolve(given);
+  const commit = resolveCommit(release?.commit ?? name);
+  if (commit === undefined) return undefined;
+  return builtOnce(commit, `${commit}-packaged`, (cwd) => {
+    console.error(`building ${name}`);
+    symlinkSync(join(ROOT, "node_modules"), join(cwd, "node_modules"));
+    execFileSync("npm", ["run", "-s", "build"], { cwd, stdio: ["ignore", 2, 2] });
+    return cwd;
+  });
+}
+
+/** `build` gets a checkout of the commit, and returns the folder that is kept under `name`. */
+function builtOnce(
+  commit: string,
+  name: string,
+  build: (checkout: string) => string,
+): string | undefined {
   // Below the root, so that it finds the installed dependencies.
   const cache = join(ROOT, ".released");
-  const built = join(cache, commit);
-  if (existsSync(built)) return join(built, CLI);
+  const built = join(cache, name);
+  if (existsSync(built)) return built;
   const archive = spawnSync("git", ["archive", commit], { cwd: ROOT, maxBuffer: 1 << 28 });
   if (archive.status !== 0) return undefined;
   mkdirSync(cache, { recursive: true });
   const cwd = mkdtempSync(join(cache, "build-"));
   try {
     execFileSync("tar", ["-xf", "-"], { cwd, input: archive.stdout });
-    transpile(cwd, join(cwd, "package"));
-    bundleNodes(join(cwd, "package/dist"));
-    if (!existsSync(built)) renameSync(join(cwd, "package"), built);
+    const result = build(cwd);
+    if (!existsSync(built)) renameSync(result, built);
   } finally {
-    rmSync(cwd, { recursive: true });
+    rmSync(cwd, { recursive: true, force: true });
   }
-  return join(built, CLI);
+  return built;
 }
 
 /** Writes the modules that `tsc -b` would, without checking types or writing declarations. */

@@ -13,11 +13,18 @@ const [UTIME, STIME, CUTIME, CSTIME] = [14 - 3, 15 - 3, 16 - 3, 17 - 3] as const
  * has waited for. Throws where there is no such process.
  */
 export function cpuSeconds(pid: number): number {
+  const { own, endedChildren } = tickSeconds(pid);
+  return own + endedChildren;
+}
+
+/** The two parts of `cpuSeconds`. */
+export function tickSeconds(pid: number): { own: number; endedChildren: number } {
   const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
   // The second field is a name in brackets, which may hold anything.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  const ticks = [UTIME, STIME, CUTIME, CSTIME].map((field) => Number(fields[field]));
-  return ticks.reduce((sum, count) => sum + count, 0) / TICKS_PER_SECOND;
+  const secondsOf = (user: number, system: number): number =>
+    (Number(fields[user]) + Number(fields[system])) / TICKS_PER_SECOND;
+  return { own: secondsOf(UTIME, STIME), endedChildren: secondsOf(CUTIME, CSTIME) };
 }
 
 /** Exact enough for an idle process, unlike `cpuSeconds`, but without threads that have ended. */

@@ -1,4 +1,4 @@
-/** A three-member etcd on loopback, the peer of the cluster benchmark. */
+/** etcd on loopback, the peer of the benchmarks of plain keys. */
 import { execFile } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -32,11 +32,17 @@ export const etcdVersion = (binary: string): Promise<string | undefined> =>
     () => undefined,
   );
 
-/** Starts three members with their data below `directory` and waits until all are healthy. */
-export async function startEtcd(binary: string, directory: string): Promise<Etcd> {
-  const ports = await freePorts(6);
+/** Starts the members with their data below `directory` and waits until all are healthy. */
+export async function startEtcd(
+  binary: string,
+  directory: string,
+  count: 1 | 3 = 3,
+): Promise<Etcd> {
+  const ports = await freePorts(2 * count);
   const take = (): string => `127.0.0.1:${ports.pop()}`;
-  const members = ["m1", "m2", "m3"].map((name) => ({ name, client: take(), peer: take() }));
+  const members = ["m1", "m2", "m3"]
+    .slice(0, count)
+    .map((name) => ({ name, client: take(), peer: take() }));
   const initial = members.map(({ name, peer }) => `${name}=http://${peer}`).join(",");
   let processes: ServerProcess[] = [];
 

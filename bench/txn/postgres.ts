@@ -28,6 +28,7 @@ export interface Postgres {
   /** For example `PostgreSQL 15.8`. */
   readonly version: string;
   readonly connection: ClientConfig;
+  readonly pid: number;
   connect(): Promise<Client>;
   /** Returns the CPU time of the server and all its backends and helpers. */
   cpuSeconds(): number;
@@ -93,6 +94,7 @@ export async function startPostgres(
     return {
       version,
       connection,
+      pid: server.pid,
       connect,
       cpuSeconds: () => familyCpuSeconds(server.pid),
       stop: () => server.stop(),
