@@ -44,7 +44,9 @@ const COMMANDS = new Map<string, () => Promise<(program: Command) => void>>([
 
 // The help, the suggestion for a misspelled command and the completion need all of them.
 const named = completes ? undefined : COMMANDS.get(process.argv[2] ?? "");
-for (const load of named === undefined ? COMMANDS.values() : [named]) (await load())(program);
+const asksForVersion = ["-V", "--version"].includes(process.argv[2] ?? "");
+const needed = asksForVersion ? [] : named === undefined ? COMMANDS.values() : [named];
+for (const load of needed) (await load())(program);
 suggestCommands(program);
 
 const status = await statusOf(program.parseAsync());
@@ -63,10 +65,16 @@ function addSim(parent: Command): void {
 }
 
 /**
- * A clone runs the simulator's compiled modules: stack traces name them, and planted bugs replace
- * them. The package has only the bundle.
+ * The bundle loads in less than half the time of the simulator's compiled modules, and the package
+ * has only the bundle. In a clone, `npm run sim` and `--never-run` take the modules: stack traces
+ * and coverage name them, and planted bugs replace them.
  */
 function loadSim(): Promise<typeof Sim> {
   const compiled = new URL("sim.js", new URL("../simhost/cli/", import.meta.url));
-  return existsSync(compiled) ? import(compiled.href) : import("../simhost/cli/sim.js");
+  const wantsModules =
+    process.env["npm_lifecycle_event"] === "sim" ||
+    process.argv.some((argument) => argument.startsWith("--never-run"));
+  return wantsModules && existsSync(compiled)
+    ? import(compiled.href)
+    : import("../simhost/cli/sim.js");
 }

@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 
 const HOOK = new URL("own-package.js", import.meta.url).href;
 const MANIFEST = new URL("../../../package.json", import.meta.url);
+const IS_BUNDLED = HOOK.endsWith("/bundle/own-package.js");
 
 let isRegistered = false;
 
@@ -25,8 +26,8 @@ export function providePackage(userUrl: string): void {
 function hasPackage(url: string): boolean {
   try {
     const manifest = loader.createRequire(url).resolve("rutile/package.json");
-    // A clone exports its bundle, but its simulator runs the modules. The scenario needs those too.
-    return manifest !== fileURLToPath(MANIFEST) || HOOK.endsWith("/bundle/own-package.js");
+    // A clone exports its bundle, but its simulator may run the modules. The scenario must too.
+    return manifest !== fileURLToPath(MANIFEST) || IS_BUNDLED;
   } catch {
     return false;
   }
@@ -39,6 +40,7 @@ export function resolve<T>(
   next: (specifier: string, context: object) => T,
 ): T {
   const isOwn = specifier === "rutile" || specifier.startsWith("rutile/");
-  const parentURL = specifier === "rutile/package.json" ? MANIFEST.href : HOOK;
+  // In a clone's `dist`, the package's name means the compiled modules.
+  const parentURL = IS_BUNDLED || specifier === "rutile/package.json" ? MANIFEST.href : HOOK;
   return next(specifier, isOwn ? { ...context, parentURL } : context);
 }

@@ -7,7 +7,6 @@ import type { Host } from "../../sim/frontends/cli.ts";
 import { readDuration } from "../../sim/frontends/custom/fields.ts";
 import type { Scenario } from "../../sim/runs/scenario.ts";
 import { supportedOptions } from "../../sim/runs/supported-options.ts";
-import { compileScenario } from "./compile.ts";
 import { isScenarioFile, type Overrides, parseReference } from "./reference.ts";
 import { decodeText } from "../../runtime/text-file.ts";
 
@@ -60,6 +59,8 @@ function withOverrides(scenario: Scenario, { stores, duration }: Overrides): Sce
 
 async function loadFile(path: string): Promise<Scenario> {
   const bytes = readBounded(path);
+  // It loads the client library and the runtime, which no built-in scenario needs.
+  const { compileScenario } = await import("./compile.ts");
   const definition = /\.json$/i.test(path) ? parseJson(bytes) : await importDefault(path);
   const digest = createHash("sha256").update(bytes).digest("hex").slice(0, 8);
   return { ...compileScenario(definition), digest };

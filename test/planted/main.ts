@@ -97,7 +97,12 @@ async function replay(bugs: readonly PlantedBug[], options: Options): Promise<nu
 /** Runs a command of the simulator with the bug in the copy; its exit status is ours. */
 function simulate({ id }: PlantedBug, copy: string, argv: readonly string[]): Promise<number> {
   const cli = join(copy, "dist/runtime/cli.js");
-  const env = { ...process.env, RUTILE_COMMAND: `npm run planted -- sim ${id}` };
+  // As under `npm run sim`, the command then loads the modules, which have the bug.
+  const env = {
+    ...process.env,
+    npm_lifecycle_event: "sim",
+    RUTILE_COMMAND: `npm run planted -- sim ${id}`,
+  };
   const child = spawn(process.execPath, [cli, "sim", ...argv], { stdio: "inherit", env });
   // Ctrl-C is for the simulator; the copy is removed when it has ended.
   process.removeAllListeners("SIGINT").on("SIGINT", () => undefined);
