@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { resolve } from "node:path";
+import { basename, resolve } from "node:path";
 import type { Command } from "commander";
 import { whole } from "../runtime/cli/numbers.ts";
 import { etcdVersion } from "./cluster/etcd.ts";
@@ -68,8 +68,8 @@ async function run(options: Options, command: Command): Promise<void> {
   if (needsPostgres && programs.postgres === "") command.error(`error: ${HOW_TO_INSTALL}`);
   if (comparisons.some(({ group }) => group === "keys") && !(await etcdVersion(programs.etcd)))
     command.error("error: raw calls and watches need etcd: name its binary with --etcd");
-  const against = options.against || undefined;
-  const checkout = against && checkoutOf(against, command);
+  const checkout = options.against && checkoutOf(options.against, command);
+  const against = options.against ? basename(options.against) : undefined;
   const results = new Results();
   // An interrupted run prints what it has.
   process.on("exit", () => console.log(`${results.text(against)}\n`));
@@ -79,7 +79,7 @@ async function run(options: Options, command: Command): Promise<void> {
     progress(`${i + 1} of ${all.length}: ${mode}, ${group}, ${shape} rows`);
     const systems = new Map<Role, System>([["ours", rutileSystem("this build", ROOT, mode)]]);
     systems.set("peer", peerSystem(group, mode, programs));
-    if (checkout) systems.set("other", rutileSystem(against, checkout, mode));
+    if (checkout) systems.set("other", rutileSystem(against!, checkout, mode));
     await compare(comparison, systems, results, options);
   }
 }

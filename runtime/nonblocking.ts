@@ -1,8 +1,8 @@
 /** Writes to pipes, sockets and terminals without waiting for their readers. */
 import { constants, fstatSync, openSync, writeSync } from "node:fs";
 import { Socket } from "node:net";
-import { isatty, WriteStream } from "node:tty";
 import { LogQueue, type WriteSome } from "./log-queue.ts";
+import { tty } from "./builtins.ts";
 
 /** Node's streams have this handle, and offer no other way to change a descriptor's mode. */
 interface Stream {
@@ -43,7 +43,7 @@ export function printError(text: string): void {
  */
 function openStandardError(): WriteSome {
   const stats = fstatSync(STDERR);
-  const mayBlock = stats.isFIFO() || stats.isSocket() || isatty(STDERR);
+  const mayBlock = stats.isFIFO() || stats.isSocket() || tty().isatty(STDERR);
   if (!mayBlock || !("O_NONBLOCK" in constants)) return (bytes) => writeSome(STDERR, bytes);
   try {
     const fd = openSync(`/proc/self/fd/${STDERR}`, WRITE_WITHOUT_WAITING);
@@ -56,10 +56,12 @@ function openStandardError(): WriteSome {
 
 /** Sets the mode before each write. A terminal gets back the mode that a shell expects. */
 function writerOfSharedDescriptor(): WriteSome {
-  const isTerminal = isatty(STDERR);
+  const isTerminal = tty().isatty(STDERR);
   let stream: unknown;
   try {
-    stream = isTerminal ? new WriteStream(STDERR) : new Socket({ fd: STDERR, readable: false });
+    stream = isTerminal
+      ? new (tty().WriteStream)(STDERR)
+      : new Socket({ fd: STDERR, readable: false });
   } catch {
     // Node has no stream for a datagram socket.
     return (bytes) => writeSome(STDERR, bytes);

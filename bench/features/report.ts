@@ -1,6 +1,7 @@
 /** The results of `features`, as tables in Markdown. The worst ratio comes first. */
 import { median } from "../measure.ts";
 import type { Cost, Sample } from "./side.ts";
+import { MODES } from "./step.ts";
 
 export type Role = "ours" | "peer" | "other";
 
@@ -20,6 +21,7 @@ type Figure = keyof Cost | "p99Ms";
 
 /** Single measurements of the same build differ by about as much. */
 const SLOWER_RATIO = 1.25;
+const SUBJECTS = ["step", "mode", "rows", "peer"];
 
 const figureOf = (line: Line, role: Role, figure: Figure): number =>
   median(line.samples[role].map((one: Partial<Record<Figure, number>>) => one[figure] ?? NaN));
@@ -41,18 +43,38 @@ const subjectCells = ({ title, mode, shape, peer, samples }: Line): string[] => 
   samples.peer.length > 0 ? peer : "",
 ];
 
+/** The first `textColumns` are aligned left. */
+function markdown(
+  headings: readonly string[],
+  textColumns: number,
+  rows: readonly string[][],
+): string {
+  const rule = headings.map((_, i) => (i < textColumns ? "---" : "---:"));
+  return [headings, rule, ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+}
+
 function tableOf(
   lines: readonly Line[],
   columns: Readonly<Record<string, (line: Line) => number>>,
 ): string {
-  const headings = Object.keys(columns);
   const figures = (line: Line): string[] => Object.values(columns).map((of) => rounded(of(line)));
-  const rows = [
-    ["step", "mode", "rows", "peer", ...headings],
-    ["---", "---", "---", "---", ...headings.map(() => "---:")],
-    ...lines.map((line) => [...subjectCells(line), ...figures(line)]),
-  ];
-  return rows.map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+  const rows = lines.map((line) => [...subjectCells(line), ...figures(line)]);
+  return markdown([...SUBJECTS, ...Object.keys(columns)], SUBJECTS.length, rows);
+}
+
+/** The CPU against the peer's, with a row for each step and a column for each mode. */
+function summaryOf(all: readonly Line[]): string {
+  const lines = all.filter(({ samples }) => samples.peer.length > 0);
+  const modes = MODES.filter((mode) => lines.some((line) => line.mode === mode));
+  const cellOf = (title: string, mode: string): string =>
+    lines
+      .filter((line) => line.title === title && line.mode === mode)
+      .toSorted((a, b) => Number(a.shape === "large") - Number(b.shape === "large"))
+      .map((line) => rounded(ratioOf(line, "peer", "cpuUs")))
+      .join(" / ");
+  const titles = [...new Set(lines.map(({ title }) => title))];
+  const rows = titles.map((title) => [title, ...modes.map((mode) => cellOf(title, mode))]);
+  return markdown(["CPU ÷ peer", ...modes], 1, rows);
 }
 
 export class Results {
@@ -79,14 +101,7 @@ export class Results {
     });
     const [costs, latencies] = [having("cpuUs"), having("p99Ms")];
     const parts = [
-      costs.length > 0 &&
-        tableOf(costs, {
-          ...ratios("peer", "peer"),
-          "CPU µs": (line) => figureOf(line, "ours", "cpuUs"),
-          "time µs": (line) => figureOf(line, "ours", "timeUs"),
-          "peak MiB": (line) => figureOf(line, "ours", "peakMib"),
-          ...(other !== undefined && ratios("other", other)),
-        }),
+      costs.length > 0 && summaryOf(costs),
       latencies.length > 0 &&
         tableOf(latencies, {
           "p99 ms": (line) => figureOf(line, "ours", "p99Ms"),
@@ -94,6 +109,14 @@ export class Results {
           ...(other !== undefined && {
             [`${other}, p99 ms`]: (line: Line) => figureOf(line, "other", "p99Ms"),
           }),
+        }),
+      costs.length > 0 &&
+        tableOf(costs, {
+          ...ratios("peer", "peer"),
+          "CPU µs": (line) => figureOf(line, "ours", "cpuUs"),
+          "time µs": (line) => figureOf(line, "ours", "timeUs"),
+          "peak MiB": (line) => figureOf(line, "ours", "peakMib"),
+          ...(other !== undefined && ratios("other", other)),
         }),
       other !== undefined && regressions(costs, other),
     ];

@@ -3,7 +3,7 @@
  * threads free for them. The pool has four threads unless `UV_THREADPOOL_SIZE` is set before Node
  * starts. While that is too few, further reads go to a child process with a pool of its own.
  */
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import type { Socket } from "node:net";
 import { fileURLToPath } from "node:url";
 import { describeError, type Logger } from "../log.ts";
@@ -12,6 +12,7 @@ import type { PinnedDirectory } from "./directory.ts";
 import type { FilePool } from "./pool.ts";
 import { type ReadDone, readOnPool, type ReadRange } from "./pooled-read.ts";
 import { CHANNEL_FD, MAX_ID, READY_ID, ReaderChannel, type ReadOutcome } from "./reader-channel.ts";
+import { childProcess } from "../builtins.ts";
 
 /** Reads in flight. */
 export const MAX_READS = 64;
@@ -138,7 +139,7 @@ export class AsyncReader {
     try {
       const entry = fileURLToPath(new URL("reader-child.js", import.meta.url));
       const inChild = JSON.stringify({ ...this.#directory, fd: CHANNEL_FD + 1 });
-      child = spawn(process.execPath, ["--max-semi-space-size=1", entry, inChild], {
+      child = childProcess().spawn(process.execPath, ["--max-semi-space-size=1", entry, inChild], {
         env: { ...process.env, UV_THREADPOOL_SIZE: String(MAX_READS) },
         // A pipe that the child can read and write at once, also on Windows.
         stdio: ["ignore", "ignore", "inherit", "overlapped", this.#directory.fd],

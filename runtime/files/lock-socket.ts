@@ -3,13 +3,13 @@
  * On Linux connections to it are refused exactly when its thread has ended, whatever the PID
  * namespace.
  */
-import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { closeSync, existsSync, openSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { join, resolve } from "node:path";
 import { HAS_UNIX_SOCKETS } from "../system.ts";
 import { inheritOwner } from "../file-owner.ts";
+import { childProcess } from "../builtins.ts";
 
 const PROBE_TIMEOUT_MS = 60_000;
 const ENDED = ["ECONNREFUSED", "ENOENT", "ENOTSOCK"];
@@ -60,7 +60,7 @@ export function listenIn(
  */
 export function isListening(directory: string, name: string): boolean {
   if (!HAS_UNIX_SOCKETS) return false;
-  const { stdout, error } = spawnSync(process.execPath, ["-e", PROBE, `./${name}`], {
+  const { stdout, error } = childProcess().spawnSync(process.execPath, ["-e", PROBE, `./${name}`], {
     cwd: directory,
     env: { ...process.env, NODE_OPTIONS: "" },
     encoding: "latin1",

@@ -7,12 +7,12 @@ import { randomBytes } from "node:crypto";
 import { statSync, truncateSync } from "node:fs";
 import { open, rm, stat, statfs, truncate } from "node:fs/promises";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { every } from "../periodic.ts";
 import { isGone, pathOf, type PinnedDirectory, uncheckedPathOf } from "./directory.ts";
 import { createMode } from "../file-modes.ts";
 import { inheritOwner } from "../file-owner.ts";
 import { spaceAt } from "./space.ts";
+import { util } from "../builtins.ts";
 
 /** TiKV's name. Names with underscores are not listed as files of a store. */
 export const PLACEHOLDER_FILE = "space_placeholder_file";
@@ -109,7 +109,7 @@ async function sizeOf(path: string): Promise<number> {
 
 async function grow(path: string, bytes: number): Promise<void> {
   // Zeros would take no space on a file system that compresses.
-  const chunk = await promisify(randomBytes)(CHUNK_BYTES);
+  const chunk = await util().promisify(randomBytes)(CHUNK_BYTES);
   const file = await open(path, "a", createMode(path));
   inheritOwner(path);
   try {

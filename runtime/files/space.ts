@@ -1,8 +1,8 @@
 /** Measures the size and the free space of a file system. */
-import { execFileSync } from "node:child_process";
 import { realpathSync, statfsSync } from "node:fs";
 import { StoredBytes } from "../../engine/base/sizes.ts";
 import { HAS_TWO_BLOCK_SIZES } from "../system.ts";
+import { childProcess } from "../builtins.ts";
 
 export interface Space {
   readonly capacity: StoredBytes;
@@ -49,7 +49,7 @@ function askStat(path: string): number | undefined {
     // A path below /proc/self means something else to a child process.
     const args = ["-f", "-c", "%S", realpathSync(path)];
     const options = { encoding: "utf8", stdio: "pipe", timeout: STAT_TIMEOUT_MS } as const;
-    const size = Number(execFileSync("stat", args, options));
+    const size = Number(childProcess().execFileSync("stat", args, options));
     if (size > 0) return size;
   } catch {
     // The warning covers every cause.

@@ -76,6 +76,17 @@ test("rutile/embedded loads few chunks, and neither the coprocessor nor the code
   assert.equal(code.match(/^\/\/ engine\/coprocessor\/.*|^function readPrewriteRequest\(/gm), null);
 });
 
+test("a short run of rutile/embedded loads none of Node's modules that it rarely needs", async () => {
+  const { href } = pathToFileURL(join(ROOT, "dist/runtime/bundle/embedded.js"));
+  const program = `const { client, close } = await (await import("${href}")).open(":memory:");
+    await client.get("key");
+    await close();
+    const names = ["child_process", "tty", "v8", "zlib"];
+    console.log(names.filter((one) => process.moduleLoadList.includes("NativeModule " + one)).join());`;
+  const result = await runNode(scratch(), ["--input-type=module", "-e", program]);
+  assert.equal(result, { status: 0, output: "zlib" });
+});
+
 /** The full names of the messages that a compiled module uses for more than `make`. */
 async function encodedIn(file: string): Promise<string[]> {
   const code = readFileSync(file, "utf8");
