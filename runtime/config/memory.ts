@@ -3,11 +3,11 @@
  * and garbage get what the other shares leave.
  */
 import { totalmem } from "node:os";
+import { getHeapStatistics } from "node:v8";
 import type { ResourceLimits } from "node:worker_threads";
 import { DEFAULT_BASE } from "../../engine/store/defaults.ts";
 import type { Fields } from "../log.ts";
 import { cgroupMemoryBytes } from "./cgroup.ts";
-import { v8 } from "../builtins.ts";
 
 /** All shares are in bytes. */
 export interface MemoryShares {
@@ -64,7 +64,7 @@ export const isFlagGiven = (name: RegExp): boolean =>
 
 export function currentHeap(): Heap {
   return {
-    limitBytes: v8().getHeapStatistics().heap_size_limit,
+    limitBytes: getHeapStatistics().heap_size_limit,
     isLimitFixed: isFlagGiven(/max-(old-space|heap)-size/),
     isYoungFixed: isFlagGiven(/max-(semi-space|heap)-size/),
   };

@@ -1,7 +1,7 @@
 /** HTTP requests to other nodes. Each has a connection of its own, and a bound on its reply. */
-import { type IncomingHttpHeaders, type IncomingMessage, request as requestPlain } from "node:http";
-import type { OutgoingHttpHeaders } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from "node:http";
 import { request as requestSecure, type RequestOptions } from "node:https";
+import { http } from "../builtins.ts";
 import { lookup, withLookupDelay } from "../network/lookup.ts";
 
 export type HttpCall = {
@@ -32,7 +32,7 @@ export function sendHttp(origin: string, call: HttpCall): Promise<HttpReply> {
     const options = { method, path, headers, signal, timeout, agent: false, lookup };
     const outgoing =
       tls === undefined
-        ? requestPlain(origin, options)
+        ? http().request(origin, options)
         : requestSecure(origin, { ...options, ...tls });
     let response: IncomingMessage | undefined;
     const timeOut = (ms: number): void => {

@@ -1,9 +1,9 @@
 /** A small HTTP/1.1 server with a route table. Requests are bounded in size and in time. */
 import { randomUUID } from "node:crypto";
-import { createServer } from "node:http";
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
+import { http } from "../builtins.ts";
 import { foreignSiteProblem } from "./foreign-sites.ts";
 import { createRouter } from "./router.ts";
 import type { Router } from "./router.ts";
@@ -120,7 +120,7 @@ export function createHttpServer(
     if (problem !== undefined) return send(response, text(`${problem}\n`, 403));
     return send(response, await answer(router, request, body).catch(errorPage));
   };
-  const server = createServer((request, response) => {
+  const server = http().createServer((request, response) => {
     serve(request, response).catch(() => response.destroy());
   });
   server.timeout = INACTIVITY_TIMEOUT_MS;

@@ -4,11 +4,12 @@
  */
 import { createHash, getFips } from "node:crypto";
 import { once } from "node:events";
-import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { isIP } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AwsV4Signer } from "aws4fetch";
+import { http } from "../builtins.ts";
 import { lookup } from "../network/lookup.ts";
 import type { CredentialSource } from "./credentials.ts";
 import { type S3Credentials, StorageError } from "./storage.ts";
@@ -204,7 +205,7 @@ export class S3Bucket {
     }).sign();
     const headers = Object.fromEntries(signed.headers);
     const { idleMs } = this;
-    const open = signed.url.protocol === "https:" ? httpsRequest : httpRequest;
+    const open = signed.url.protocol === "https:" ? httpsRequest : http().request;
     // A lookup holds a thread of the pool that the log uses, so requests to a host share one.
     const request = open(signed.url, { method, headers, timeout: idleMs, signal, lookup });
     request.on("timeout", () => request.destroy(new Error(`nothing arrived for ${idleMs} ms`)));

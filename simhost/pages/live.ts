@@ -1,9 +1,9 @@
 /** The live page: as a file, and served at a loopback address. */
 import { writeFileSync } from "node:fs";
-import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { SCENARIOS } from "../../scenarios/index.ts";
 import type { Host } from "../../sim/frontends/cli.ts";
+import { http } from "../../runtime/builtins.ts";
 import { foreignSiteProblem } from "../../runtime/http/foreign-sites.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { bundled, pageOf } from "./page.ts";
@@ -42,7 +42,7 @@ export const writeWeb: Host["writeWeb"] = (path) => {
 export const serveWeb: Host["serveWeb"] = (port, onReady) =>
   new Promise((resolve) => {
     const page = Buffer.from(livePage());
-    const server = createServer((request, response) => {
+    const server = http().createServer((request, response) => {
       const isKnown = request.url === "/" || request.url === "/index.html";
       const isRead = request.method === "GET" || request.method === "HEAD";
       // Browsers ask for an icon by themselves; there is none.

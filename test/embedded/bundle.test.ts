@@ -81,7 +81,7 @@ test("a short run of rutile/embedded loads none of Node's modules that it rarely
   const program = `const { client, close } = await (await import("${href}")).open(":memory:");
     await client.get("key");
     await close();
-    const names = ["child_process", "tty", "v8", "zlib"];
+    const names = ["child_process", "http", "tty", "zlib"];
     console.log(names.filter((one) => process.moduleLoadList.includes("NativeModule " + one)).join());`;
   const result = await runNode(scratch(), ["--input-type=module", "-e", program]);
   assert.equal(result, { status: 0, output: "zlib" });

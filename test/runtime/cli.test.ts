@@ -47,6 +47,15 @@ test("the built command is executable, as npx needs it in a clone", () => {
   assert.match(execFileSync(CLI, ["--help"], { encoding: "utf8" }), "tikv-server");
 });
 
+test("the version and a built-in scenario load no client of the network", async () => {
+  const probe = `process.on("exit", () => console.error(process.moduleLoadList.join()))`;
+  const env = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(probe)}` };
+  for (const args of [["--version"], ["sim", "list"]]) {
+    const { status, err } = await runIn(env, ...args);
+    assert.equal([status, /NativeModule fs\b/.test(err), err.includes("http2")], [0, true, false]);
+  }
+});
+
 test("the version and the help go to standard output with status 0", async () => {
   const [version, help, ...commands] = await Promise.all([
     run("--version"),
