@@ -47,7 +47,13 @@ test("the steps pass on a collection, and fail if it loses a write or miscounts"
   } as const;
   const table = await rutileTable(target, shape);
   const context: Context = {
-    ...{ seed: 1, shape, rows, ms: 0, target, directory: "", empty: undefined },
+    seed: 1,
+    shape,
+    rows,
+    ms: 0,
+    target,
+    directory: "",
+    empty: undefined,
     orders: new Orders(1, shape, rows),
     timed: async (work) => assert.ok((await work()) > 0),
     reportP99: () => undefined,
