@@ -82,7 +82,8 @@ test("a short run of rutile/embedded loads none of Node's modules that it rarely
     await client.get("key");
     await close();
     const names = ["child_process", "http", "tty", "zlib"];
-    console.log(names.filter((one) => process.moduleLoadList.includes("NativeModule " + one)).join());`;
+    const isLoaded = (name) => process.moduleLoadList.includes("NativeModule " + name);
+    console.log(names.filter(isLoaded).join());`;
   const result = await runNode(scratch(), ["--input-type=module", "-e", program]);
   assert.equal(result, { status: 0, output: "zlib" });
 });

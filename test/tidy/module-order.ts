@@ -14,6 +14,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
   {
     module: "runtime/",
     layers: [
+      "builtins.ts",
       "version.ts",
       "system.ts",
       "debug-signal.ts",
