@@ -37,7 +37,7 @@ const HELP = `
 The program gets PD's address in RUTILE_PD and PD_ADDRS, and in place of {pd}.
 Without a program, the cluster serves until Ctrl-C.
 The status is 0 if all runs pass, 1 if the program or the check fails, and 2 if
-a run could not be made or has tested nothing.
+a run could not be made, no request arrived, or no fault acted.
 
 --faults takes "all", "none", or these groups and their kinds:
 ${GROUP_LINES.join("\n")}
@@ -61,7 +61,7 @@ export function addChaos(parent: Command): void {
     .addOption(new Option("--seed <n>", "run one seed").argParser(whole(0)).conflicts("seeds"))
     .option("--seeds <a..b>", "run these seeds until one fails (default: 1..20)", seeds)
     .addOption(faults.choices([...FAULT_NAMES.keys()]).argParser(kindsOf))
-    .option("--keep-going", "run all seeds, and group the failures by their faults")
+    .option("--keep-going", "run all seeds, and group them by the tests that fail")
     .option("--jobs <n>", "run so many seeds at once (default: 1)", whole(1, MAX_JOBS))
     .option("--env <name=value>", "set a variable, in which {pd} is PD's address", assignmentsOf)
     .option("--pd-port <port>", "give PD this port on 127.0.0.1", whole(1, 65535))

@@ -6,7 +6,9 @@ import type { Protection } from "./cluster/protections.ts";
 import type { Settings } from "./cluster/settings.ts";
 import { RunFailure } from "./failure.ts";
 import { type Acted, type Draw, type Injected, Injection } from "./faults/injection.ts";
+import type { Silence } from "./faults/traffic/activity.ts";
 import type { Variables } from "./processes/environment.ts";
+import { type FailedTest, failedTests } from "./processes/failed-tests.ts";
 import { lastLines } from "./processes/output.ts";
 import { type Launch, type OutputMode, runProgram } from "./processes/program.ts";
 import { Workspace } from "./processes/workspace.ts";
@@ -39,6 +41,17 @@ export interface Failure {
   /** Such as `exited with status 1`. */
   readonly problem: string;
   readonly isTimeout: boolean;
+  readonly tests: readonly FailedTest[];
+  /** What the step was doing when the timeout came. */
+  readonly stall?: Stall | undefined;
+}
+
+export interface Stall {
+  readonly timeoutMs: number;
+  /** Undefined unless the relays have watched the step. */
+  readonly requests: Silence | undefined;
+  /** The time since the step last printed. Infinite if none of its output is known. */
+  readonly outputMs: number;
 }
 
 export interface Result extends Injected {
@@ -100,11 +113,12 @@ export class Run {
       await this.#recover(failure);
       failure ??= await this.#check();
       if (failure !== undefined) await this.#cluster.verifyFitness();
-      // The search for a cycle can keep this process busy, which the clock takes for a suspension.
+      // The search for a cycle or for failed tests can keep this process busy, which the clock
+      // takes for a suspension.
       const stoodStillMs = suspendedMs() - suspendedBeforeMs;
       return {
         ...this.#injection.result(failure !== undefined),
-        failure,
+        failure: failure && { ...failure, tests: failedTests(this.#outputs.get(failure.step)) },
         wasUnused,
         protections: await this.#cluster.protections(),
         outputs: this.#outputs,
@@ -173,16 +187,27 @@ export class Run {
     const { variables, timeoutMs } = this.#subject;
     const overdue = `was ended after the timeout of ${timeoutMs / 1000} s, which --timeout sets`;
     this.#stage = step;
+    const isWatched = step === "program" && this.#plan.draw !== undefined;
+    let stall: Stall | undefined;
     const { problem, output } = await runProgram(this.#workspace, {
       command,
       variables,
       pd: cluster.pd,
       outputMode: this.#plan.outputMode,
-      mustEnd: () => cluster.problem ?? (isOverdue() ? overdue : undefined),
+      mustEnd: (outputMs) => {
+        if (cluster.problem !== undefined || !isOverdue()) return cluster.problem;
+        stall ??= {
+          timeoutMs,
+          outputMs,
+          requests: isWatched ? this.#injection.silence : undefined,
+        };
+        return overdue;
+      },
     });
     if (cluster.problem !== undefined) throw new RunFailure(cluster.problem);
     this.#outputs.set(step, output);
-    return problem === undefined ? undefined : { step, problem, isTimeout: problem === overdue };
+    if (problem === undefined) return undefined;
+    return { step, problem, isTimeout: problem === overdue, tests: [], stall };
   }
 
   /** Returns a test of whether the timeout has passed since this call. */

@@ -71,6 +71,8 @@ function problemOfFault(fault: Fault | null): string | undefined {
   if (!Number.isInteger(number)) return '"number" must be a whole number';
   if (typeof key !== "string") return '"key" must be a string';
   if (!Number.isInteger(keyNumber)) return '"keyNumber" must be a whole number';
+  if (typeof (fault.encodesBorder ?? false) !== "boolean")
+    return '"encodesBorder" must be true or false';
   if (typeof seconds !== "number" || seconds < 0 || seconds > MAX_SECONDS)
     return `"seconds" must be a number from 0 to ${MAX_SECONDS}`;
   return undefined;

@@ -18,6 +18,8 @@ export interface Fault {
   readonly variant: Variant;
   /** The longest wait or stop. It does not limit a cut, which lasts until its client gives up. */
   readonly seconds: number;
+  /** Whether a split at a raw key must leave a border that a transactional client can decode. */
+  readonly encodesBorder?: boolean;
 }
 
 /** Later faults of a run are counted, but not saved. */

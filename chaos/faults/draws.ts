@@ -23,10 +23,11 @@ import { assert } from "../../engine/base/assert.ts";
 import { baseOf, decisionsOf, seededDraws } from "../../sim/base/decisions/decisions.ts";
 import * as randoms from "../../sim/base/random.ts";
 import { retryDivisor } from "../../sim/frontends/simulation/calls/rates.ts";
+import { isHidden, softened } from "./absorbed.ts";
 import { cutCostMs } from "./acts/repeats.ts";
 import { CATALOG, type Choice, type Kind } from "./catalog.ts";
 import { choiceOf, type Fault, weightAt } from "./choices.ts";
-import { ABSORBED_SECONDS, type Mix } from "./kinds.ts";
+import type { Mix } from "./kinds.ts";
 import { remember } from "./traffic/bounded.ts";
 import type { Overlaps } from "./traffic/overlaps.ts";
 import { sortsOf } from "./traffic/sorts.ts";
@@ -118,17 +119,8 @@ export function drawing(seed: number, mix: Mix, spared: number = sparedBy(seed, 
     hasDrawn = true;
     if (costMs > SLOW_MS) nextSlowMs = ownMs + SLOW_EVERY_MS;
     const { moment, variant, seconds = [0] } = choice;
-    const longest = mix.isAbsorbed === true ? ABSORBED_SECONDS : Infinity;
-    return {
-      kind,
-      site,
-      number,
-      key,
-      keyNumber,
-      moment,
-      variant,
-      seconds: Math.min(longest, randoms.pick(random, seconds)),
-    };
+    const fault = { kind, site, number, key, keyNumber, moment, variant };
+    return softened({ ...fault, seconds: randoms.pick(random, seconds) }, place.target, mix);
   };
 }
 
@@ -158,13 +150,6 @@ export function replaying(faults: readonly Fault[]): Draw {
  * Where other keys recur, a fault waits for its own key for a quarter longer, and a few requests.
  */
 const overdueAt = ({ number }: Fault): number => 1.25 * number + 3;
-
-/**
- * Whether the request's client hides an absorbed kind. After a replica has moved, a scan of Java's
- * transactional client gets the new route, but keeps asking the old store.
- */
-export const isHidden = (kind: Kind, { exchange }: Target): boolean =>
-  kind !== "move" || exchange.client !== "java" || exchange.call.method.startsWith("Raw");
 
 /** The choices that a request can have. */
 function optionsAt({ target, overlaps }: Place, kinds: readonly Kind[]): readonly Option[] {

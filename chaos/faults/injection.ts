@@ -7,7 +7,9 @@ import type { Coverage } from "./coverage.ts";
 import type { Draw } from "./draws.ts";
 import { type Acted, Injector } from "./injector.ts";
 import type { Kind } from "./kinds.ts";
-import { describeTarget, fateOf, keyText } from "./text.ts";
+import { type KeyLine, shortened, withoutPrefixes } from "./prefixes.ts";
+import { describeTarget, fateOf, keyText, namedKeys } from "./text.ts";
+import type { Silence } from "./traffic/activity.ts";
 import type { Transaction } from "./traffic/transactions.ts";
 
 export type { Acted, Draw, Fault };
@@ -52,7 +54,7 @@ export class Injection {
   readonly #faults: Fault[] = [];
   readonly #last: Acted[] = [];
   readonly #counts = new Map<Kind, number>();
-  #callsAtStart = 0;
+  #streamsAtStart = 0;
   #lateRequests = 0;
 
   constructor(cluster: Cluster, options: InjectionOptions) {
@@ -62,9 +64,13 @@ export class Injection {
     this.intercept = this.#injector.intercept;
   }
 
-  /** The number of requests that have reached a relay since `start`. */
+  /** The number of requests of the program that have reached a relay since `start`. */
   get requests(): number {
-    return this.#calls - this.#callsAtStart;
+    return this.#injector.traffic.calls + this.#streams - this.#streamsAtStart;
+  }
+
+  get silence(): Silence {
+    return this.#injector.traffic.activity.silenceAt(this.#injector.time.elapsedMs);
   }
 
   /** The number of faults that have acted. */
@@ -75,7 +81,7 @@ export class Injection {
   /** Called just before the program starts. */
   start(): void {
     const { draw, timeoutMs } = this.#options;
-    this.#callsAtStart = this.#calls;
+    this.#streamsAtStart = this.#streams;
     const lastFaultMs = timeoutMs - this.#calmMs;
     this.#injector.start((place) => {
       if (place.ownMs < lastFaultMs) return draw?.(place);
@@ -101,33 +107,49 @@ export class Injection {
   }
 
   result(hasFailed: boolean): Injected {
-    const describe = (txn: Transaction): string => {
+    const describe = (txn: Transaction): KeyLine => {
       const request = {
         kind: "commit",
         keys: [],
         tables: [],
         prefixBytes: txn.prefixBytes,
       } as const;
-      return `  ${describeTarget({ txn, request })}: ${fateOf(txn)}`;
+      const text = `  ${describeTarget({ txn, request })}: ${fateOf(txn)}`;
+      return { text, keys: namedKeys({ txn, request }) };
     };
     return {
       faults: this.#faults,
       counts: this.#counts,
       last: this.#last,
-      others: this.#unanswered().map(describe),
-      anomaly: hasFailed ? this.#injector.traffic.transactions.explain(keyText) : [],
+      others: withoutPrefixes(this.#unanswered().map(describe)),
+      anomaly: hasFailed ? this.#describeCycle() : [],
       defects: hasFailed ? this.#injector.traffic.defects.describe() : [],
       coverage: this.#injector.traffic.tallies.coverage,
       lateRequests: this.#lateRequests,
     };
   }
 
-  get #calls(): number {
-    return this.#cluster.stores.reduce((sum, { relay }) => sum + (relay?.calls ?? 0), 0);
+  get #streams(): number {
+    return this.#cluster.stores.reduce((sum, { relay }) => sum + (relay?.streams ?? 0), 0);
   }
 
   get #calmMs(): number {
     return Math.min(CALM_MS, this.#options.timeoutMs / 2);
+  }
+
+  #describeCycle(): readonly string[] {
+    const keys: string[] = [];
+    const [heading, ...lines] = this.#injector.traffic.transactions.explain((key) => {
+      keys.push(keyText(key));
+      return keys.at(-1)!;
+    });
+    const withKeys = (text: string): KeyLine => ({
+      text,
+      keys: keys.filter((key) => text.includes(key)),
+    });
+    return heading === undefined
+      ? []
+      : [shortened(heading), ...withoutPrefixes(lines.map(withKeys))];
   }
 
   #unanswered(): readonly Transaction[] {

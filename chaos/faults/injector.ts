@@ -1,7 +1,7 @@
 /**
  * Sees every call that passes a relay. A call takes these steps:
  *
- * 1. It is named (`traffic/targets.ts`).
+ * 1. It is named (`traffic/targets.ts`), unless it is the client's own (`traffic/own-calls.ts`).
  * 2. If a cut matches it, it fails without reaching the store (`acts/cuts.ts`).
  * 3. If it is a new request of the program, a fault may be drawn for it (`draws.ts`).
  * 4. That fault acts (`acts/running.ts`), or the call is passed on.
@@ -19,7 +19,7 @@ import { CATALOG, type Kind } from "./catalog.ts";
 import type { Fault } from "./choices.ts";
 import type { Draw } from "./draws.ts";
 import { FaultTime } from "./fault-time.ts";
-import { describeEffect, describeTarget } from "./text.ts";
+import { describeEffect, describeTarget, namedKeys } from "./text.ts";
 import type { Position, Target } from "./traffic/targets.ts";
 import { Traffic } from "./traffic/traffic.ts";
 import type { Transaction } from "./traffic/transactions.ts";
@@ -29,6 +29,8 @@ export interface Acted {
   readonly fault: Fault;
   readonly atMs: number;
   readonly request: string;
+  /** The keys in `request`, as it spells them. */
+  readonly keys: readonly string[];
   readonly txn: Transaction | undefined;
   readonly commits: boolean;
   readonly effect: () => string;
@@ -64,8 +66,10 @@ export class Injector {
   }
 
   readonly intercept: Intercept = async (exchange) => {
-    this.traffic.hasTransactions ||= exchange.call.method === "KvPrewrite";
-    if (this.#draw === undefined) return exchange.forward();
+    this.traffic.hasTransactions ||= exchange.call.method.startsWith("Kv");
+    if (this.traffic.ownCalls.has(exchange) || this.#draw === undefined) return exchange.forward();
+    this.traffic.calls += 1;
+    const startMs = this.time.elapsedMs;
     const target = this.traffic.targets.of(exchange);
     const txn = target.commits ? target.txn : undefined;
     const attempt = txn && ++txn.attempts;
@@ -73,7 +77,10 @@ export class Injector {
     const isFinal = outcome.ok && !(outcome.response as ResponseFields).regionError;
     // A delayed attempt may end after its repeat.
     if (txn && txn.attempts === attempt) txn.isAnswered = isFinal && exchange.isOpen();
-    this.traffic.defects.noteAnswer(target, outcome);
+    const nowMs = this.time.elapsedMs;
+    this.traffic.defects.noteAnswer(target, outcome, nowMs - startMs);
+    this.traffic.activity.note(target, outcome, nowMs);
+    this.traffic.tallies.noteAnswer(target, isFinal);
     return outcome;
   };
 
@@ -129,7 +136,11 @@ export class Injector {
       expireLocks: () => this.#expiredLocks.add(target.txn!.startTs),
       wait: (next) => this.#waits.begin(fault, target, next),
       background: (work) => void this.#running.track(work, fault.kind),
-      record: (effect) => this.#record(fault, target, atMs, effect),
+      record: (effect, { kind = fault.kind, isMissed = false } = {}) => {
+        if (!isMissed) this.traffic.tallies.noteFault(target);
+        this.#record({ ...fault, kind }, target, atMs, effect);
+      },
+      noteRawBorder: () => this.traffic.defects.noteRawBorder(),
       noteSeen: () => onSeen(true),
     };
   }
@@ -139,10 +150,10 @@ export class Injector {
     if (txn !== undefined && fault.kind === "hold") txn.wasHeld = true;
     if (commits && CATALOG[fault.kind].isHarmless !== true) txn!.hasFaultAtCommit = true;
     if (CATALOG[fault.kind].isHarmless !== true) this.traffic.retries.noteFault(target);
-    this.traffic.tallies.noteFault(target);
     this.traffic.defects.noteFault(fault, target);
     const effect = (): string => describeEffect(target, own());
-    this.#onActed({ fault, atMs, request: describeTarget(target), txn, commits, effect });
+    const [request, keys] = [describeTarget(target), namedKeys(target)];
+    this.#onActed({ fault, atMs, request, keys, txn, commits, effect });
   }
 
   async #send(target: Target, how: "forward" | "deliver"): Promise<Outcome> {

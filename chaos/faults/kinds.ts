@@ -15,9 +15,6 @@ export const GROUPS = Object.fromEntries(
   ]),
 ) as unknown as Groups;
 
-/** The clients for Rust and Python give up an attempt after 2 s, and repeat it. */
-export const ABSORBED_SECONDS = 1.5;
-
 /** The kinds that all tested clients hide from a program, as `test/clients/absorbed.ts` shows. */
 export const ABSORBED: readonly Kind[] = ["split", "merge", "move", "new-leader", "hold"];
 

@@ -2,23 +2,33 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import { printable } from "../../runtime/printable.ts";
 import { clientKeyText } from "../../sim/base/trace/key-text.ts";
-import { describeRequest } from "../../sim/frontends/simulation/calls/requests.ts";
+import { describeRequest, NAMED_KEYS } from "../../sim/frontends/simulation/calls/requests.ts";
 import type { Target } from "./traffic/targets.ts";
 import type { Transaction } from "./traffic/transactions.ts";
 
-const short = (text: string, length: number): string =>
-  printable(text.length > length ? `${text.slice(0, length)}…` : text);
+type Described = Pick<Target, "request" | "txn">;
 
-export const keyText = (key: Key): string => short(clientKeyText(key), 100);
+/** The whole key. `prefixes.ts` shortens the lines that contain it. */
+export const keyText = (key: Key): string => printable(clientKeyText(key));
 
-export const borderText = ({ request }: Target, border: Key): string =>
-  keyText(border.slice(request.prefixBytes) as Key);
+export const keyOf = ({ request }: Described, key: Key): string =>
+  keyText(key.slice(request.prefixBytes) as Key);
 
 /** A commit request may name only the primary key, but it stands for all. */
-export function describeTarget({ request, txn }: Pick<Target, "request" | "txn">): string {
-  const keys = request.kind === "commit" && txn?.writes.size ? [...txn.writes] : request.keys;
-  return (txn ? `${txn.name}'s ` : "") + short(describeRequest({ ...request, keys }), 400);
+const keysOf = ({ request, txn }: Described): readonly Key[] =>
+  request.kind === "commit" && txn?.writes.size ? [...txn.writes] : request.keys;
+
+export function describeTarget(target: Described): string {
+  const { request, txn } = target;
+  const text = printable(describeRequest({ ...request, keys: keysOf(target) }));
+  return (txn ? `${txn.name}'s ` : "") + text;
 }
+
+/** The keys that `describeTarget` names. */
+export const namedKeys = (target: Described): readonly string[] =>
+  keysOf(target)
+    .slice(0, NAMED_KEYS)
+    .map((key) => keyOf(target, key));
 
 /** `own` is what the fault says about itself. At a commit, the commit's fate is added. */
 export function describeEffect({ commits, txn }: Target, own: string): string {

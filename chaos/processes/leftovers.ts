@@ -1,6 +1,6 @@
 /** Ends the processes of a run and removes its directory. The command and its reaper share this. */
 import { readdirSync, readFileSync, readlinkSync, rmSync } from "node:fs";
-import { sep } from "node:path";
+import { join } from "node:path";
 
 export interface Leftovers {
   /** Process groups that the run has started. */
@@ -39,12 +39,15 @@ const textOf = (path: string): string => attempt(() => readFileSync(`/proc/${pat
 export const isGroupAlive = (group: number): boolean =>
   attempt(() => process.kill(-group, 0)) !== undefined;
 
+/** The file and the pipes for a command's output have this name in turn, and only for a moment. */
+export const outputPath = (directory: string): string => join(directory, "output");
+
 /**
- * Kills the processes that have inherited the program's output file in `directory`. This finds a
- * daemon whose parent has ended.
+ * Kills the processes that have inherited the program's output in `directory`. This finds a daemon
+ * whose parent has ended.
  */
 export function killHeirs(directory: string): void {
-  const output = `${directory}${sep}output (deleted)`;
+  const output = `${outputPath(directory)} (deleted)`;
   for (const name of attempt(() => readdirSync("/proc")) ?? []) {
     if (!/^\d+$/.test(name) || Number(name) === process.pid) continue;
     if ([1, 2, 3].some((fd) => attempt(() => readlinkSync(`/proc/${name}/fd/${fd}`)) === output))

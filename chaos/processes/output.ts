@@ -1,7 +1,8 @@
 /** Collects what a command prints. */
 import * as fs from "node:fs";
-import { join } from "node:path";
 import { printableLines } from "../../runtime/printable.ts";
+import { awakeMs } from "../clock.ts";
+import { outputPath } from "./leftovers.ts";
 
 /** Of a longer output, only the start and the end are kept. */
 const MAX_FILE_BYTES = 64 << 20;
@@ -19,20 +20,23 @@ export function lastLines(output: Buffer | undefined): readonly string[] {
 /** The file has no name. `killHeirs` finds the processes that have it open. */
 export class OutputFile {
   readonly fd: number;
+  /** When the command last printed. */
+  lastMs: number = -Infinity;
   /** Set once the file has been emptied: the output's start, and its end until then. */
   #kept: { readonly start: Buffer; readonly end: Buffer } | undefined;
 
   constructor(directory: string) {
-    const path = join(directory, "output");
+    const path = outputPath(directory);
     this.fd = fs.openSync(path, "a+");
     fs.unlinkSync(path);
   }
 
   append(bytes: Buffer): void {
+    this.lastMs = awakeMs();
     try {
       fs.appendFileSync(this.fd, bytes);
     } catch {
-      // The disk is full, which `Cluster.verifyFitness` reports. The user has seen these bytes.
+      // The disk is full, which `Cluster.verifyFitness` reports.
     }
   }
 

@@ -1,11 +1,15 @@
 /** Runs one of the user's commands, and ends all that it has started. */
 import { type ChildProcess, spawn } from "node:child_process";
+import { closeSync } from "node:fs";
+import type { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { problemOf } from "../../runtime/problem.ts";
+import { awakeMs } from "../clock.ts";
 import { RunFailure } from "../failure.ts";
 import type { Variables } from "./environment.ts";
 import { groupsBelow, isGroupAlive, killHeirs, signalGroup } from "./leftovers.ts";
 import { OutputFile } from "./output.ts";
+import { openPipe, type Pipe } from "./pipe.ts";
 import type { Workspace } from "./workspace.ts";
 
 /** Where a command's output goes: into `Ending.output`, to the user's terminal, or to both. */
@@ -18,8 +22,11 @@ export interface Launch {
   /** Replaces `{pd}` in the command and the variables. */
   readonly pd: string;
   readonly outputMode: OutputMode;
-  /** Asked again and again. An answer ends the command, and says why. */
-  readonly mustEnd: () => string | undefined;
+  /**
+   * Asked again and again, with the time since the command last printed, as far as that is known.
+   * An answer ends the command, and says why.
+   */
+  readonly mustEnd: (silentMs: number) => string | undefined;
 }
 
 export interface Ending {
@@ -34,51 +41,65 @@ const GRACE_MS = 1000;
 
 export async function runProgram(workspace: Workspace, launch: Launch): Promise<Ending> {
   const output = new OutputFile(workspace.directory);
+  const readers: Readable[] = [];
   try {
-    const child = start(launch, output);
-    const closed = new Promise((resolve) => child.once("close", resolve));
+    const pipes = await openPipes(workspace.directory, launch.outputMode);
+    readers.push(...pipes.map(({ reader }) => reader));
+    const child = start(launch, pipes, output);
+    readers.push(...[child.stdout, child.stderr].filter((one) => one !== null));
+    const closed = readers.map((reader, i) => {
+      reader.on("data", (bytes: Buffer) => {
+        if (launch.outputMode === "both") [process.stdout, process.stderr][i]!.write(bytes);
+        output.append(bytes);
+      });
+      return new Promise((resolve) => reader.once("close", resolve).on("error", resolve));
+    });
     const problem = await supervise(child, workspace, () => {
       output.limit();
-      return launch.mustEnd();
+      return launch.mustEnd(awakeMs() - output.lastMs);
     });
-    await Promise.race([closed, sleep(GRACE_MS, undefined, { ref: false })]);
-    // A daemon that has escaped may still hold the pipes.
-    child.stdout?.destroy();
-    child.stderr?.destroy();
+    await Promise.race([Promise.all(closed), sleep(GRACE_MS, undefined, { ref: false })]);
     return { problem, output: output.content() };
   } finally {
+    // A daemon that has escaped may still hold the pipes.
+    for (const reader of readers) reader.destroy();
     output.close();
   }
 }
 
-function start({ command, variables, pd, outputMode }: Launch, output: OutputFile): ChildProcess {
+/** Output that is only kept has one pipe for both streams, so that it stays in order. */
+async function openPipes(directory: string, outputMode: OutputMode): Promise<readonly Pipe[]> {
+  const first = outputMode === "shown" ? undefined : await openPipe(directory);
+  const second = first && outputMode === "both" ? await openPipe(directory) : undefined;
+  return [first, second].filter((one) => one !== undefined);
+}
+
+function start(launch: Launch, pipes: readonly Pipe[], output: OutputFile): ChildProcess {
+  const { command, variables, pd, outputMode } = launch;
   const withPd = (text: string): string => text.replaceAll("{pd}", pd);
   const shell = typeof command === "string";
   const [file = "", ...args] = (shell ? [command] : command).map(withPd);
   const env = { ...process.env };
   for (const [name, value] of Object.entries(variables)) env[name] = withPd(value);
-  const target = ({ kept: output.fd, shown: "inherit", both: "pipe" } as const)[outputMode];
-  // By the last descriptor, `killHeirs` also finds a process that has redirected its output.
-  const child = spawn(file, args, {
-    shell,
-    env,
-    detached: true,
-    stdio: ["ignore", target, target, output.fd],
-  });
-  for (const name of ["stdout", "stderr"] as const) {
-    child[name]?.on("data", (bytes: Buffer) => {
-      process[name].write(bytes);
-      output.append(bytes);
+  const other = outputMode === "shown" ? "inherit" : "pipe";
+  try {
+    return spawn(file, args, {
+      shell,
+      env,
+      detached: true,
+      // By the last descriptor, `killHeirs` also finds a process that has redirected its output.
+      stdio: ["ignore", pipes[0]?.fd ?? other, pipes.at(-1)?.fd ?? other, output.fd],
     });
+  } finally {
+    for (const { fd } of pipes) closeSync(fd);
   }
-  return child;
 }
 
 /** Waits until the child exits or must end, and then kills all its processes. */
 async function supervise(
   child: ChildProcess,
   workspace: Workspace,
-  mustEnd: Launch["mustEnd"],
+  mustEnd: () => string | undefined,
 ): Promise<Ending["problem"]> {
   const groups = new ProcessGroups(child.pid, workspace);
   const exited = exitOf(child);

@@ -5,7 +5,7 @@ import { TIKV_SERVICE, type TikvReply } from "../../engine/protocol/services.ts"
 import type { ClientStream, GrpcClient } from "../../runtime/grpc/client.ts";
 import type { ServerCall } from "../../runtime/grpc/server-call.ts";
 import { OK, UNAVAILABLE } from "../../runtime/grpc/status.ts";
-import { type Failure, LOST, type Outcome, type Pass, SEND_ALONE } from "./exchange.ts";
+import { type Failure, LOST, type Outcome, type Pass, SEND_ALONE, timeoutOf } from "./exchange.ts";
 
 /** A stream fails beyond these, and its client repeats its calls. */
 const MAX_CALLS = 65_536;
@@ -78,7 +78,7 @@ export class BatchStream {
         return this.#store.send(message);
       });
     const outcome = await this.#pass(
-      { call, isBatched: true, isOpen, forward },
+      { call, isBatched: true, timeoutMs: timeoutOf(call), isOpen, forward },
       this.#client.headers,
     );
     const wasOpen = this.#open.delete(id);

@@ -2,8 +2,10 @@
 import {
   type ClientHeaders,
   type ClientName,
+  type Habits,
   recognizeClient,
 } from "../../engine/protocol/clients.ts";
+import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { UnaryResult } from "../../runtime/grpc/client.ts";
 import { UNAVAILABLE } from "../../runtime/grpc/status.ts";
@@ -24,6 +26,9 @@ export interface Exchange {
   /** The index of the store that it was sent to. */
   readonly store: number;
   readonly client: Client;
+  readonly habits: Habits;
+  /** The time that its client allows for the answer. Infinite if the request states none. */
+  readonly timeoutMs: number;
   readonly isBatched: boolean;
   /** Whether its client still waits for the answer. */
   readonly isOpen: () => boolean;
@@ -37,7 +42,7 @@ export interface Exchange {
 export type Intercept = (exchange: Exchange) => Promise<Outcome>;
 
 export type Pass = (
-  part: Omit<Exchange, "store" | "send" | "client">,
+  part: Omit<Exchange, "store" | "send" | "client" | "habits">,
   headers: ClientHeaders,
 ) => Promise<Outcome>;
 
@@ -53,8 +58,16 @@ const REPEATS_LIKE: Readonly<Record<ClientName, Client>> = {
   other: "other",
 };
 
-export const clientOf = (headers: ClientHeaders): Client =>
-  REPEATS_LIKE[recognizeClient(headers).name];
+export function senderOf(headers: ClientHeaders): Pick<Exchange, "client" | "habits"> {
+  const { name, habits } = recognizeClient(headers);
+  return { client: REPEATS_LIKE[name], habits };
+}
+
+/** A batched call has no header of its own, so it states its timeout in its context. */
+export function timeoutOf({ request }: TikvCall, headerMs: number = Infinity): number {
+  const { context } = request as { readonly context?: Context };
+  return Math.min(headerMs, context?.maxExecutionDurationMs || Infinity);
+}
 
 export const isSuccess = (outcome: Outcome): boolean =>
   outcome.ok && hasSucceeded(outcome.response as object);

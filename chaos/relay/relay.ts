@@ -17,12 +17,13 @@ import { methodName } from "../../runtime/service/handler.ts";
 import { RunFailure } from "../failure.ts";
 import { BatchStream } from "./batch-stream.ts";
 import {
-  clientOf,
   type Exchange,
   type Intercept,
   LOST,
   type Outcome,
   type Pass,
+  senderOf,
+  timeoutOf,
 } from "./exchange.ts";
 
 const { TIKV_SERVICE, CHANGE_DATA_SERVICE, HEALTH_SERVICE } = services;
@@ -44,8 +45,8 @@ const OWN_CALL: CallOptions = { timeoutMs: 10_000 };
 const LOOK_EVERY_MS = 20;
 
 export class Relay {
-  /** The calls that clients have made, without checks of health. */
-  calls = 0;
+  /** The calls that have passed without `intercept`, except forwarded ones and checks of health. */
+  streams = 0;
   readonly #storePort: number;
   readonly #store: GrpcClient;
   readonly #server: GrpcServer;
@@ -66,20 +67,20 @@ export class Relay {
         const [method, options] = [TIKV_SERVICE.methods[call.method], { ...OWN_CALL, metadata }];
         return this.#isDown ? LOST : store.unary<unknown, unknown>(method, call.request, options);
       };
-      this.calls += 1;
-      return intercept({ ...part, client: clientOf(headers), store: index, send });
+      return intercept({ ...part, ...senderOf(headers), store: index, send });
     };
-    const unchanged = passingHandler(store, () => (this.calls += 1));
+    const unchanged = passingHandler(store, () => (this.streams += 1));
+    const uncounted = passingHandler(store);
     const unary = unaryHandler(store, pass);
     const batches = batchHandler(store, pass);
     const tikv = choosing(({ method, headers }) => {
-      if ((headers[FORWARD_HEADER] ?? "") !== "") return unchanged;
+      if ((headers[FORWARD_HEADER] ?? "") !== "") return uncounted;
       if (method === TIKV_SERVICE.methods.BatchCommands) return batches;
       return method.clientStreaming || method.serverStreaming ? unchanged : unary;
     });
     const others = OTHERS.map((service) => ({
       service,
-      handler: service === HEALTH_SERVICE ? passingHandler(store) : unchanged,
+      handler: service === HEALTH_SERVICE ? uncounted : unchanged,
     }));
     const served = [{ service: TIKV_SERVICE, handler: tikv }, ...others];
     this.#server = createGrpcServer({ services: served, maxMessageBytes: MAX_MESSAGE_BYTES });
@@ -161,7 +162,11 @@ function unaryHandler(store: GrpcClient, pass: Pass): Handler {
     const forward = async (): Promise<Outcome> =>
       client.ended ? LOST : store.unary(method, request, { ...optionsOf(client), signal });
     const isOpen = (): boolean => !client.ended;
-    const outcome = await pass({ call, isBatched: false, isOpen, forward }, client.headers);
+    const timeoutMs = timeoutOf(call, client.timeoutMs);
+    const outcome = await pass(
+      { call, isBatched: false, timeoutMs, isOpen, forward },
+      client.headers,
+    );
     if (outcome.ok) client.reply(outcome.response);
     else client.end(outcome.code, outcome.message);
   };

@@ -1,5 +1,5 @@
 /** What the user can do about a run that has tested nothing, or that has failed. */
-import { ABSORBED } from "../faults/kinds.ts";
+import { ABSORBED, KINDS } from "../faults/kinds.ts";
 import type { Result } from "../run.ts";
 import type { Options } from "./options.ts";
 
@@ -15,6 +15,15 @@ export const noRequestAdvice = ({ failure }: Result): string =>
     "It reads PD's address from neither RUTILE_PD nor PD_ADDRS. Use --env NAME={pd}.",
     "It connects to a fixed port. Use --pd-port, as in --pd-port 2379.",
     "Its tests were skipped, use a mock, or were answered from a cache.",
+  ]);
+
+export const noFaultAdvice = ({ kinds }: Options): string =>
+  list("no fault acted in any seed, so nothing was tested. Likely causes:", [
+    ...(kinds.length < KINDS.length
+      ? ["The program makes no request at which these faults can act. Choose others with --faults."]
+      : []),
+    "It makes few requests, and these seeds spared them. Run more, as with --seeds 1..20.",
+    "Its requests came too close to the timeout. Build it first, or raise --timeout.",
   ]);
 
 export const NO_FAULT_ADVICE: string = list(

@@ -33,7 +33,10 @@ export async function passesWithoutFaults(runner: Runner, finding: Finding): Pro
   if (result.wasUnused) terminal.say(headline("without faults", result) + runner.explain(result));
   else if (failure === undefined) terminal.say("A run without faults passed.");
   else {
-    const how = symptomOf(result) === symptomOf(finding.result) ? "" : ", but in another way";
+    const isSame =
+      failsAlike(result, finding.result) &&
+      testsOf(finding.result).every((name) => testsOf(result).includes(name));
+    const how = isSame ? "" : ", but in another way";
     const verdict = `The ${failure.step} also fails without faults${how}: it ${failure.problem}.`;
     terminal.say(verdict + runner.explain(result));
     keepOutput(runner, beside(finding.path, ".no-faults.log"), result);
@@ -60,7 +63,7 @@ export async function shrink(runner: Runner, finding: Finding, path: string): Pr
     for (const [index, fewer] of candidates.entries()) {
       for (let i = 0; i < SHRINK_RUNS && fewer.length > 0; i++) {
         const result = await replayOnce(runner, "shrinking", { ...schedule, faults: fewer });
-        if (result.wasUnused || symptomOf(result) !== symptomOf(finding.result)) continue;
+        if (result.wasUnused || !failsAlike(result, finding.result)) continue;
         smallest = result;
         terminal.say(`It still fails with ${counted(fewer.length, "fault")}.`);
         return index;
@@ -78,3 +81,12 @@ export async function shrink(runner: Runner, finding: Finding, path: string): Pr
 
 const sizeOf = ({ stores, members }: Size): Size => ({ stores, members });
 const symptomOf = ({ failure }: Result): string => `${failure?.step} ${failure?.problem}`;
+const testsOf = ({ failure }: Result): readonly string[] =>
+  failure?.tests.map(({ name }) => name) ?? [];
+
+/** Whether the same step has the same problem, with one of the tests that failed at `first`. */
+function failsAlike(result: Result, first: Result): boolean {
+  const [tests, wanted] = [testsOf(result), testsOf(first)];
+  const hasTest = wanted.length === 0 || wanted.some((name) => tests.includes(name));
+  return symptomOf(result) === symptomOf(first) && hasTest;
+}

@@ -64,8 +64,8 @@ export class Runner {
   }
 
   /** The details of a run, without output that the user has seen already. */
-  explain(result: Result): string {
-    return explanation(result, this.#outputMode === "kept");
+  explain(result: Result, knownTests?: ReadonlySet<string>): string {
+    return explanation(result, this.#outputMode === "kept", knownTests);
   }
 
   #describeRuns(): string {

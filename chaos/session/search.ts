@@ -5,14 +5,14 @@
 import { RunFailure } from "../failure.ts";
 import { drawing, sparedBy } from "../faults/draws.ts";
 import { type Mix, mixOf, sizeFor } from "../faults/kinds.ts";
-import { headline } from "../report.ts";
+import { describeStall, headline } from "../report.ts";
 import type { Result } from "../run.ts";
-import { failureAdvice, noRequestAdvice } from "./advice.ts";
+import { failureAdvice, noFaultAdvice, noRequestAdvice } from "./advice.ts";
 import { beside, keepOutput, keepSchedule, replayAdvice, schedulePathOf } from "./files.ts";
 import { FAILED, NO_VERDICT, PASSED } from "./options.ts";
 import { DEFAULT_REPEATS, type Finding, passesWithoutFaults, repeat, shrink } from "./reruns.ts";
 import type { Runner } from "./runner.ts";
-import { groupOf, Summary } from "./summary.ts";
+import { describeGroups, groupsOf, Summary } from "./summary.ts";
 
 /** Unless the user asks for repeats, a failure is repeated only as often as fits into this time. */
 const REPEATS_WITHIN_MS = 15_000;
@@ -22,8 +22,8 @@ const MAX_FINDINGS = 20;
 export class Search {
   readonly #runner: Runner;
   readonly #summary = new Summary();
-  /** The first failure of each group. */
-  readonly #findings = new Map<string, Finding>();
+  /** The failures that were the first of a group. */
+  readonly #findings: Finding[] = [];
   #nextSeed: number;
   #isStopped = false;
 
@@ -39,12 +39,15 @@ export class Search {
       Array.from({ length: options.jobs ?? 1 }, () => this.#takeSeeds()),
     );
     for (const job of jobs) if (job.status === "rejected") throw job.reason;
+    const hasTested =
+      options.kinds.length === 0 || this.#summary.hasFaults || this.#runner.hasFailed;
     try {
-      await this.#examine([...this.#findings.values()]);
+      await this.#examine(this.#findings);
     } finally {
-      if (!this.#isStopped) for (const line of this.#summary.lines()) terminal.say(line);
+      if (!this.#isStopped) for (const line of this.#summary.lines(hasTested)) terminal.say(line);
     }
     if (this.#runner.hasFailed) return FAILED;
+    if (!hasTested) throw new RunFailure(noFaultAdvice(options));
     return this.#summary.lacksVerdict ? NO_VERDICT : PASSED;
   }
 
@@ -77,9 +80,14 @@ export class Search {
     const result = await this.#runMix(name, seed, mix);
     if (this.#isStopped) return;
     const { failure, faults, wasUnused } = result;
-    const isNewFailure = failure !== undefined && !this.#findings.has(groupOf(result));
-    const details = verbose || wasUnused || isNewFailure ? runner.explain(result) : "";
+    const [groups, known] = [groupsOf(result), this.#summary.groups];
+    const isNewFailure = failure !== undefined && groups.some((group) => !known.has(group));
+    const details = verbose || wasUnused || isNewFailure ? runner.explain(result, known) : "";
     runner.terminal.say(headline(name, result) + details + (details && failure ? "\n" : ""));
+    if (details === "" && failure?.tests.length)
+      runner.terminal.say(`  Failed again: ${describeGroups(groups)}`);
+    if (details === "" && failure?.stall)
+      runner.terminal.say(`  ${describeStall(failure.stall)[0]}`);
     const path = schedulePathOf(runner.options, seed);
     if (failure !== undefined) keepOutput(runner, beside(path, ".output.log"), result);
     if (wasUnused) throw new RunFailure(noRequestAdvice(result));
@@ -104,7 +112,7 @@ export class Search {
   #keep(finding: Finding, isNew: boolean): void {
     const { options, terminal } = this.#runner;
     const { result, schedule, path } = finding;
-    if (isNew && this.#findings.size < MAX_FINDINGS) this.#findings.set(groupOf(result), finding);
+    if (isNew && this.#findings.length < MAX_FINDINGS) this.#findings.push(finding);
     if (schedule.faults.length === 0) {
       if (options.kinds.length > 0)
         terminal.say(`The ${result.failure!.step} fails without faults.`);
@@ -140,7 +148,9 @@ export class Search {
     const { result, schedule, path } = finding;
     if (options.keepGoing) {
       if (options.shrink === undefined && options.repeats === undefined) return;
-      terminal.say(`\nThe failure with ${groupOf(result)}:`);
+      terminal.say(
+        `\nThe failure ${result.failure!.tests.length > 0 ? "of" : "with"} ${describeGroups(groupsOf(result))}:`,
+      );
     }
     const affordable = Math.min(DEFAULT_REPEATS, Math.floor(REPEATS_WITHIN_MS / result.ms));
     const count = options.repeats ?? affordable;

@@ -49,12 +49,30 @@ export interface Traits {
   readonly stopsAtFirstRegion: boolean;
 }
 
+/** Behaviours that no server must allow for, but `rutile chaos` must. */
+export interface Habits {
+  /** It begins with raw calls on the empty key, and ignores their errors. */
+  readonly warmsUp: boolean;
+  /**
+   * All attempts of a raw call have one `trace_context`. The raw gets by which it looks for a
+   * leader after a failure have none.
+   */
+  readonly tracesRawCalls: boolean;
+  /** Its scan of a snapshot fails after the replica that it asks has moved. */
+  readonly snapshotScanNeedsReplica: boolean;
+  /** Its raw scan can fail at a store that lacks a replica of a part of the range. */
+  readonly rawScanNeedsReplicas: boolean;
+  /** Its reverse raw scan fails if the range has a border. */
+  readonly rawScanNeedsOneRegion: boolean;
+}
+
 export type ClientName =
   "rust-0.1" | "rust-0.3" | "rust-0.4" | "go" | "java" | "c" | "rutile" | "rutile-0.12" | "other";
 
 export interface KnownClient {
   readonly name: ClientName;
   readonly traits: Traits;
+  readonly habits: Habits;
 }
 
 export interface ClientHeaders {
@@ -99,32 +117,60 @@ const RUST: Traits = {
 const RUST_BEFORE_0_4: Traits = { ...RUST, cleansUpUnchecked: true };
 const RUST_SINCE_0_4: Traits = { ...RUST, stallsAtMissingPrimary: true, misreadsOpenEnds: true };
 
+const NO_HABITS: Habits = {
+  warmsUp: false,
+  tracesRawCalls: false,
+  snapshotScanNeedsReplica: false,
+  rawScanNeedsReplicas: false,
+  rawScanNeedsOneRegion: false,
+};
+const PLAIN = { traits: NO_TRAITS, habits: NO_HABITS };
+const HABITS_SINCE_0_3: Habits = { ...NO_HABITS, rawScanNeedsReplicas: true };
+const HABITS_SINCE_0_4: Habits = { ...HABITS_SINCE_0_3, rawScanNeedsOneRegion: true };
+
 /**
  * The first row that matches applies. Rust 0.4.0 accepts an encoding only from stores, so PD takes
  * it for 0.3.0: those rows must agree in every trait that PD acts on.
  */
 const CLIENTS: readonly Row[] = [
   // Also 0.2.0.
-  { name: "rust-0.1", agent: /\bgrpc-rust\//, traits: RUST_BEFORE_0_4 },
+  { name: "rust-0.1", agent: /\bgrpc-rust\//, traits: RUST_BEFORE_0_4, habits: NO_HABITS },
   {
     name: "rust-0.4",
     agent: /\btonic\/0\.10\./,
     acceptsEncoding: true,
     traits: { ...RUST_SINCE_0_4, stopsAtFirstRegion: true },
+    habits: HABITS_SINCE_0_4,
   },
   // Its successors, as of June 2026.
-  { name: "rust-0.4", agent: /\btonic\//, acceptsEncoding: true, traits: RUST_SINCE_0_4 },
+  {
+    name: "rust-0.4",
+    agent: /\btonic\//,
+    acceptsEncoding: true,
+    traits: RUST_SINCE_0_4,
+    habits: HABITS_SINCE_0_4,
+  },
   // Also Python 0.0.4, which contains it.
-  { name: "rust-0.3", agent: /\btonic\//, traits: { ...RUST_BEFORE_0_4, ignoresScanErrors: true } },
-  { name: "go", agent: /\bgrpc-go\//, traits: NO_TRAITS },
-  { name: "java", agent: /\bgrpc-java\b/, traits: { ...NO_TRAITS, dropsLastRegion: true } },
-  { name: "c", agent: /\bgrpc-c(\+\+)?\//, traits: NO_TRAITS },
-  { name: "rutile", agent: /^rutile\//, traits: NO_TRAITS },
+  {
+    name: "rust-0.3",
+    agent: /\btonic\//,
+    traits: { ...RUST_BEFORE_0_4, ignoresScanErrors: true },
+    habits: HABITS_SINCE_0_3,
+  },
+  { name: "go", agent: /\bgrpc-go\//, ...PLAIN },
+  {
+    name: "java",
+    agent: /\bgrpc-java\b/,
+    traits: { ...NO_TRAITS, dropsLastRegion: true },
+    habits: { ...NO_HABITS, warmsUp: true, tracesRawCalls: true, snapshotScanNeedsReplica: true },
+  },
+  { name: "c", agent: /\bgrpc-c(\+\+)?\//, ...PLAIN },
+  { name: "rutile", agent: /^rutile\//, ...PLAIN },
   // `rutile/client` up to release 0.12.0.
-  { name: "rutile-0.12", agent: /^rutile$/, traits: NO_TRAITS },
+  { name: "rutile-0.12", agent: /^rutile$/, ...PLAIN },
 ];
 
-const OTHER: KnownClient = { name: "other", traits: NO_TRAITS };
+const OTHER: KnownClient = { name: "other", ...PLAIN };
 
 export function recognizeClient(headers: ClientHeaders): KnownClient {
   const userAgent = headers["user-agent"] ?? "";

@@ -1,12 +1,12 @@
 /** How cuts end each client's repeats, and what a report says about them. */
 import * as assert from "uvu/assert";
 import { type Attempts, outagePolicy } from "../../chaos/faults/acts/repeats.ts";
-import { addCoverage, describeCoverage } from "../../chaos/faults/coverage.ts";
 import { replaying } from "../../chaos/faults/draws.ts";
 import type { Target } from "../../chaos/faults/traffic/targets.ts";
-import { clientOf, isSuccess, LOST, type Outcome, SEND_ALONE } from "../../chaos/relay/exchange.ts";
+import { isSuccess, LOST, type Outcome, SEND_ALONE, senderOf } from "../../chaos/relay/exchange.ts";
 import { OUTAGE_OUTLASTS_CALL } from "../../engine/client/calls/error-texts.ts";
 import { MAX_TIMESTAMP } from "../../engine/base/timestamp.ts";
+import type { RawBatchPutRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../harness.ts";
 import { fault, relayOf } from "./mock-relay.ts";
 
@@ -31,7 +31,7 @@ test("a client is known by its library for gRPC", () => {
     undefined,
   ];
   assert.equal(
-    agents.map((agent) => clientOf({ "user-agent": agent })),
+    agents.map((agent) => senderOf({ "user-agent": agent }).client),
     ["go", "rust", "rutile", "java", "other"],
   );
 });
@@ -53,6 +53,47 @@ test("client-go's marked repeats of a read fail, and the program's retry passes"
   assert.ok(isSuccess(await get(false)));
 });
 
+test("client-go's repeats of a range's deletion fail, although they have no mark", async () => {
+  const { call, arrived } = relayOf(replaying([fault("lost-request", "write key")]), "go");
+  for (let i = 0; i < 5; i++) assert.is(await call("RawDeleteRange", { startKey: "key" }), LOST);
+  assert.is(arrived.length, 0);
+});
+
+test("Java's attempts of one raw call fail, and an equal call passes meanwhile", async () => {
+  const { call } = relayOf(replaying([FAILED_READ]), "java");
+  const get = (trace: number) =>
+    call("RawGet", { key: "key", context: { traceContext: Uint8Array.of(trace) } });
+  const names = [];
+  for (const trace of [1, 1, 2, 1, 3]) names.push(nameOf(await get(trace)));
+  assert.equal(names, ["lost", "lost", "success", "lost", "success"]);
+});
+
+test("a partial batch writes its lower keys, fails, and splits no region", async () => {
+  const { call, arrived } = relayOf(replaying([fault("partial-batch", "write key")]));
+  const pairs = ["key/3", "key/1", "key/4", "key/2"].map((key) => ({
+    key,
+    value: Uint8Array.of(1),
+  }));
+  assert.is(await call("RawBatchPut", { pairs, ttls: [3n, 1n, 4n, 2n] }), LOST);
+  const sent = arrived.map(({ request }) => request as RawBatchPutRequest);
+  assert.equal(
+    sent.map((one) => [one.pairs, one.ttls]),
+    [
+      [
+        [pairs[1], pairs[3]],
+        [1n, 2n],
+      ],
+    ],
+  );
+});
+
+test("an answer that its client no longer waits for cannot be lost", async () => {
+  const { begin, state, acted } = relayOf(replaying([LOST_COMMIT]), "rutile");
+  state.isOpen = false;
+  await begin("one-phase").commit("balance");
+  assert.equal(acted, []);
+});
+
 test("times tell a repeat from a new call where a client does not mark it", () => {
   const typeOf = (client: string, attempts: Partial<Attempts>, nowMs: number): string => {
     const target = { exchange: { client, call: { method: "KvScan", request: {} } } } as Target;
@@ -63,6 +104,7 @@ test("times tell a repeat from a new call where a client does not mark it", () =
   assert.is(typeOf("go", {}, 71_000), "new call");
   assert.is(typeOf("java", { lastMs: 9700, longestPauseMs: 400 }, 10_000), "fail");
   assert.is(typeOf("java", { lastMs: 9990, longestPauseMs: 400 }, 10_000), "new call");
+  assert.is(typeOf("java", { lastMs: 9790, longestPauseMs: 2000 }, 10_000), "fail");
   assert.is(typeOf("oldRutile", {}, 20_500), "fail");
   assert.is(typeOf("oldRutile", {}, 23_000), "new call");
   assert.is(typeOf("other", { lastMs: 9700, longestPauseMs: 400 }, 10_000), "new call");
@@ -91,7 +133,7 @@ test("rutile/client sends its call alone, and is told that the outage outlasts i
 });
 
 test("rutile/client up to 0.12.0 cannot be told so, and gets the real outage", async () => {
-  const client = clientOf({ "user-agent": "rutile" });
+  const { client } = senderOf({ "user-agent": "rutile" });
   const reading = relayOf(replaying([FAILED_READ]), client);
   const txn = relayOf(replaying([LOST_COMMIT]), client).begin("one-phase");
   for (let i = 0; i < 30; i++) {
@@ -126,26 +168,6 @@ test("only the locks of a commit that is cut off expire at once", async () => {
     arrived.slice(-2).map(({ request }) => (request as { currentTs: bigint }).currentTs),
     [MAX_TIMESTAMP, 21n],
   );
-});
-
-test("the coverage counts calls without their repeats, and names the spared sorts", async () => {
-  const lost = { ...LOST_COMMIT, site: "prewrite app", number: 2 };
-  const hold = fault("hold", "prewrite app", { number: 3, seconds: 0 });
-  const { begin, injector } = relayOf(replaying([lost, hold]), "go");
-  for (const key of ["app/order/1", "app/order/22", "app/stock/3", "app/refund/4"]) {
-    const txn = begin("one-phase");
-    if (!isSuccess(await txn.commit(key))) await txn.commit(key);
-  }
-  for (const name of "abcdefghijklmnopqrstuvwxyz") await begin().get(`app/user/${name}x`);
-  const { coverage } = injector.traffic.tallies;
-  assert.equal(describeCoverage(addCoverage(coverage, coverage)), [
-    "Covered:",
-    "  commits: 4 of 8 met a fault, and the program saw 2 of them fail",
-    "  reads: 0 of 52 met a fault, and the program saw 0 of them fail",
-    "2 of 4 sorts of request never met a fault:",
-    "  commit of app/refund/#",
-    "  read of app/user/*",
-  ]);
 });
 
 test("a defect is named only for the client that has it, and after its cause", async () => {

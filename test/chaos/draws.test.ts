@@ -1,7 +1,7 @@
 /** Where the seeds of `rutile chaos` put their faults. The faults are counted, but do not act. */
 import * as assert from "uvu/assert";
 import { drawing, replaying } from "../../chaos/faults/draws.ts";
-import { ABSORBED, type Kind, KINDS, type Mix, mixOf } from "../../chaos/faults/kinds.ts";
+import { type Kind, KINDS, type Mix, mixOf } from "../../chaos/faults/kinds.ts";
 import { shapeOf } from "../../chaos/faults/traffic/sorts.ts";
 import { type Client, isSuccess } from "../../chaos/relay/exchange.ts";
 import { suite } from "../harness.ts";
@@ -40,24 +40,6 @@ test("a key's shape has no numbers, ids or bytes that are no text", () => {
     `u/${crypto.randomUUID()}`,
   ];
   assert.equal(keys.map(shapeOf), ["app/order/#", "key#", "s/#", "?users?", "u/#"]);
-});
-
-test("`absorbed` keeps `move` only from the transactions of Java", async () => {
-  const moves = async (client: Client, method: "KvGet" | "RawGet", selected: readonly Kind[]) => {
-    const drawn: unknown[] = [];
-    for (const seed of range(SEEDS)) {
-      const draw = drawing(seed + 1, mixOf(seed + 1, selected), 0);
-      const { call } = relayOf((place) => void drawn.push(draw(place)?.kind), client);
-      for (const i of range(5)) await call(method, { key: letters(i) });
-    }
-    return drawn.includes("move");
-  };
-  assert.not.ok(await moves("java", "KvGet", ABSORBED));
-  assert.not.ok(await moves("java", "KvGet", ["hold", "move"]));
-  assert.ok(await moves("java", "RawGet", ABSORBED));
-  assert.ok(await moves("go", "KvGet", ABSORBED));
-  assert.ok(await moves("java", "KvGet", ["move"]));
-  assert.ok(await moves("java", "KvGet", ["move", "busy"]));
 });
 
 test("a cheap fault reaches every one of many writes that look alike", async () => {

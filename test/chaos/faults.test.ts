@@ -9,7 +9,13 @@ import { replaying } from "../../chaos/faults/draws.ts";
 import { ABSORBED, GROUPS, KINDS, mixOf, parseFaults, sizeFor } from "../../chaos/faults/kinds.ts";
 import { keyText } from "../../chaos/faults/text.ts";
 import { BatchStream } from "../../chaos/relay/batch-stream.ts";
-import { type Exchange, isSuccess, LOST, type Outcome } from "../../chaos/relay/exchange.ts";
+import {
+  type Exchange,
+  isSuccess,
+  LOST,
+  type Outcome,
+  senderOf,
+} from "../../chaos/relay/exchange.ts";
 import { loadSchedule, saveSchedule } from "../../chaos/schedule.ts";
 import { BatchCommandsRequest } from "../../engine/protocol/gen/tikvpb.ts";
 import { TIKV_SERVICE } from "../../engine/protocol/services.ts";
@@ -102,7 +108,8 @@ test("an attempt that its client has given up does not hide the answer to the re
     injector.intercept({
       call,
       store: 0,
-      client: "other",
+      ...senderOf({}),
+      timeoutMs: Infinity,
       isBatched: false,
       isOpen: () => isOpen,
       forward: () => outcome,
@@ -261,6 +268,7 @@ test("a saved schedule loads, and a damaged one is refused", () => {
       { number: 0.5 },
       { key: 1 },
       { keyNumber: "2" },
+      { encodesBorder: 1 },
     ]) {
       saveSchedule(path, { ...schedule, faults: [fault("busy", "read", wrong as Partial<Fault>)] });
       assert.throws(

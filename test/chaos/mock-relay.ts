@@ -4,12 +4,22 @@ import type { Fault } from "../../chaos/faults/choices.ts";
 import type { Draw } from "../../chaos/faults/draws.ts";
 import { type Acted, Injector } from "../../chaos/faults/injector.ts";
 import type { Kind } from "../../chaos/faults/kinds.ts";
-import { type Client, isSuccess, type Outcome } from "../../chaos/relay/exchange.ts";
+import {
+  type Client,
+  isSuccess,
+  type Outcome,
+  senderOf,
+  timeoutOf,
+} from "../../chaos/relay/exchange.ts";
+import type { ClientHeaders } from "../../engine/protocol/clients.ts";
 import { TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";
 
+export type Sender = Client | "python";
 type Mode = "two-phase" | "async" | "one-phase";
 
 interface MockRelay {
+  /** Whether the client waits for its answers. */
+  readonly state: { isOpen: boolean };
   readonly injector: Injector;
   readonly acted: readonly Acted[];
   /** The calls that have reached the store. */
@@ -27,24 +37,39 @@ interface MockRelay {
   };
 }
 
+const HEADERS: Readonly<Record<Sender, ClientHeaders>> = {
+  go: { "user-agent": "grpc-go/1.54.0" },
+  rust: { "user-agent": "tonic/0.10.2", "grpc-accept-encoding": "gzip" },
+  python: { "user-agent": "tonic/0.10.2" },
+  java: { "user-agent": "grpc-java-netty/1.48.0" },
+  rutile: { "user-agent": "rutile/2" },
+  oldRutile: { "user-agent": "rutile" },
+  other: {},
+};
+
 /** `answer` gives fields of the store's responses. */
 export function relayOf(
   draw: Draw,
-  client: Client = "rust",
-  answer?: (call: TikvCall) => object | undefined,
+  client: Sender = "rust",
+  answer?: (call: TikvCall) => object | Promise<object | undefined> | undefined,
+  cluster: Partial<Cluster> = {},
 ): MockRelay {
   const acted: Acted[] = [];
   const arrived: TikvCall[] = [];
-  const injector = new Injector({} as Cluster, (one) => acted.push(one));
+  const injector = new Injector(cluster as Cluster, (one) => acted.push(one));
   injector.start(draw);
+  const state = { isOpen: true };
   let now = 0n;
-  const send = (call: TikvCall): Promise<Outcome> => {
+  const send = async (call: TikvCall): Promise<Outcome> => {
     arrived.push(call);
-    const response = { ...TIKV_SERVICE.methods[call.method].response.make(), ...answer?.(call) };
-    if (call.method !== "KvPrewrite") return Promise.resolve({ ok: true, response });
+    const response = {
+      ...TIKV_SERVICE.methods[call.method].response.make(),
+      ...(await answer?.(call)),
+    };
+    if (call.method !== "KvPrewrite") return { ok: true, response };
     const onePcCommitTs = call.request.tryOnePc ? ++now : 0n;
     const minCommitTs = call.request.useAsyncCommit ? ++now : 0n;
-    return Promise.resolve({ ok: true, response: { ...response, onePcCommitTs, minCommitTs } });
+    return { ok: true, response: { ...response, onePcCommitTs, minCommitTs } };
   };
   const call = (
     method: TikvCall["method"],
@@ -56,9 +81,10 @@ export function relayOf(
     return injector.intercept({
       call: made,
       store: 0,
-      client,
+      ...senderOf(HEADERS[client]),
+      timeoutMs: timeoutOf(made),
       isBatched,
-      isOpen: () => true,
+      isOpen: () => state.isOpen,
       forward,
       send,
     });
@@ -83,7 +109,7 @@ export function relayOf(
       },
     };
   };
-  return { injector, acted, arrived, call, begin };
+  return { state, injector, acted, arrived, call, begin };
 }
 
 export const fault = (kind: Kind, site: string, rest: Partial<Fault> = {}): Fault => ({

@@ -4,6 +4,7 @@ import { devNull, tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import * as assert from "uvu/assert";
+import type { Protection } from "../../chaos/cluster/protections.ts";
 import { RunFailure } from "../../chaos/failure.ts";
 import { NO_COVERAGE } from "../../chaos/faults/coverage.ts";
 import { sparedBy } from "../../chaos/faults/draws.ts";
@@ -42,8 +43,13 @@ const passed = (...kinds: Kind[]): Result => ({
 
 const failed = (...kinds: Kind[]): Result => ({
   ...passed(...kinds),
-  failure: { step: "program", problem: "exited with status 1", isTimeout: false },
+  failure: { step: "program", problem: "exited with status 1", isTimeout: false, tests: [] },
 });
+
+const failedIn = (names: readonly string[], ...kinds: Kind[]): Result => {
+  const tests = names.map((name) => ({ name, message: [`why ${name}`] }));
+  return { ...passed(...kinds), failure: { ...failed().failure!, tests } };
+};
 
 const UNUSED = { ...passed(), wasUnused: true };
 const DEFAULTS = {
@@ -53,7 +59,10 @@ const DEFAULTS = {
   kinds: KINDS,
 };
 
-/** `script` has the outcomes of the runs of each name, in order. All other runs pass. */
+/**
+ * `script` has the outcomes of the runs of each name, in order. Other runs pass, seeds with a
+ * fault.
+ */
 function scripted(script: Record<string, (Result | Error)[]>, flags: Partial<Options> = {}) {
   const folder = mkdtempSync(join(tmpdir(), "rutile-test-session-"));
   afterRun(() => rmSync(folder, { recursive: true, force: true }));
@@ -69,7 +78,8 @@ function scripted(script: Record<string, (Result | Error)[]>, flags: Partial<Opt
       seen.mostActive = Math.max(seen.mostActive, ++seen.active);
       await nextTurn();
       seen.active -= 1;
-      const outcome = script[name]?.shift() ?? passed();
+      const outcome =
+        script[name]?.shift() ?? passed(...(name.startsWith("seed") ? ["hold" as const] : []));
       if (outcome instanceof Error) throw outcome;
       return outcome;
     }
@@ -113,7 +123,7 @@ test("a report points to absorbed only if other faults have acted and are needed
 });
 
 test("a run without faults that fails in another way is not taken for the same failure", async () => {
-  const failure = { step: "program", problem: "was ended", isTimeout: true } as const;
+  const failure = { step: "program", problem: "was ended", isTimeout: true, tests: [] } as const;
   const script = { "seed 1": [failed("split")], "without faults": [{ ...passed(), failure }] };
   const { search, seen } = scripted(script);
   assert.is(await search(), 1);
@@ -133,6 +143,67 @@ test("--keep-going runs all seeds, saves each failure, and groups them by faults
   assert.ok(seen.said.endsWith(`3 of 4 runs failed, by their faults:\n${groups}`), seen.said);
   for (const name of ["f-1.json", "f-2.output.log", "f-4.json", "f-4.output.log"])
     assert.ok(existsSync(at(name)), name);
+});
+
+test("--keep-going groups seeds by their failed tests, and explains each test once", async () => {
+  const script = {
+    "seed 1": [failedIn(["Refund"], "split")],
+    "seed 2": [failedIn(["Refund"], "hold")],
+    "seed 3": [failedIn(["Refund", "Stock"], "split")],
+    "seed 4": [failed("split")],
+  };
+  const { search, seen } = scripted(script, { keepGoing: true });
+  assert.is(await search(), 1);
+  assert.match(seen.said, /^seed 1: FAILED.*\n\nFailed tests:\n {2}Refund\n {6}why Refund\n/);
+  assert.match(seen.said, /seed 2: FAILED.*\n {2}Failed again: Refund\n/);
+  assert.match(seen.said, "Failed tests:\n  Stock\n      why Stock\n  Refund\n\n");
+  const summary = [
+    "4 of 4 runs failed, by their failed tests:",
+    "  Refund: seeds 1, 2, 3",
+    "  Stock: seed 3",
+    "Those whose output names no test, by their faults:",
+    "  split: seed 4",
+  ];
+  assert.ok(seen.said.endsWith(`${summary.join("\n")}\n`), seen.said);
+});
+
+test("a failure of other tests is not taken for the same failure", async () => {
+  const first = failedIn(["Refund"], "split", "hold");
+  const other = scripted({ "seed 1": [first], "without faults": [failedIn(["Stock"])] });
+  await other.search();
+  assert.match(other.seen.said, "also fails without faults, but in another way");
+  const shrinking = Array.from({ length: 20 }, () => failedIn(["Stock"], "hold"));
+  const { search, seen } = scripted({ "seed 1": [first], shrinking }, { shrink: true });
+  await search();
+  assert.match(seen.said, "shrunk to 2 of 2 faults");
+});
+
+test("seeds in which no fault has acted are no pass, unless none was requested", async () => {
+  const script = () => ({ "seed 1": [passed()], "seed 2": [passed()] });
+  const seeds = { first: 1, last: 2 };
+  const { search, seen } = scripted(script(), { seeds });
+  assert.match(await refusalOf(search()), /^no fault acted in any seed/);
+  assert.not.match(seen.said, "runs passed");
+  assert.is(await scripted(script(), { seeds, kinds: [] }).search(), 0);
+  assert.is(await scripted(script()).search(), 0);
+});
+
+test("the summary names each protection that has acted once, also if all runs pass", async () => {
+  const protectedBy = (...names: Protection[]) => [
+    { ...passed("hold"), protections: new Set(names) },
+  ];
+  const { search, seen } = scripted({
+    "seed 1": protectedBy("dropsLastRegion"),
+    "seed 3": protectedBy("dropsLastRegion", "locksAtNewTimestamp"),
+  });
+  assert.is(await search(), 0);
+  assert.match(
+    seen.said,
+    /protected the client.*\n {2}Rust, Python: .* update\n {2}Java: .* region\nAll 4 runs passed/,
+  );
+  const plain = scripted({});
+  await plain.search();
+  assert.not.match(plain.seen.said, "protected");
 });
 
 test("with --keep-going a run without a verdict gives status 2, unless another fails", async () => {
@@ -165,7 +236,7 @@ test("the summary adds up the coverage, and counts requests that came too late f
 
 test("a run without requests is neither a pass nor a failure", async () => {
   assert.match(await refusalOf(scripted({ "seed 3": [UNUSED] }).search()), /^no request .*/);
-  const failure = { step: "program", problem: "was ended", isTimeout: true } as const;
+  const failure = { step: "program", problem: "was ended", isTimeout: true, tests: [] } as const;
   const compiling = scripted({ "seed 1": [{ ...UNUSED, failure }] }, { keepGoing: true });
   assert.match(await refusalOf(compiling.search()), "still compiling");
   assert.equal(compiling.seen.runs, ["seed 1"]);

@@ -6,17 +6,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Cluster } from "../../chaos/cluster/cluster.ts";
+import { isHidden, softened } from "../../chaos/faults/absorbed.ts";
 import { CATALOG } from "../../chaos/faults/catalog.ts";
 import { weightAt } from "../../chaos/faults/choices.ts";
-import { type Draw, isHidden, type Place } from "../../chaos/faults/draws.ts";
+import type { Draw, Place } from "../../chaos/faults/draws.ts";
 import { Injector } from "../../chaos/faults/injector.ts";
-import {
-  ABSORBED_SECONDS,
-  type Kind,
-  mixOf,
-  parseFaults,
-  sizeFor,
-} from "../../chaos/faults/kinds.ts";
+import { type Kind, mixOf, parseFaults, sizeFor } from "../../chaos/faults/kinds.ts";
 import { Workspace } from "../../chaos/processes/workspace.ts";
 import { pick, randomOf } from "../../sim/base/random.ts";
 import { type Caller, testedClients } from "./callers.ts";
@@ -34,7 +29,7 @@ const MAX_ROUNDS = 10;
 const selection = parseFaults(values.faults);
 if (!selection.ok) throw new Error(`--faults does not take ${selection.unknown}`);
 const { kinds } = selection;
-const { onlyHidden } = mixOf(1, kinds);
+const mix = { ...mixOf(1, kinds), isAbsorbed: true };
 const random = randomOf(values.seed);
 const tally = createTally();
 const clients = await testedClients(positionals, tally);
@@ -60,14 +55,23 @@ async function test(sort: "raw" | "transactions"): Promise<void> {
     const noticed: string[] = [];
     for (const [title, call] of Object.entries(calls)) {
       if (title.startsWith("raw") !== (sort === "raw")) continue;
-      const key = `key/${String(++keys).padStart(6, "0")}`;
+      // An encoded border can divide raw keys only within their first eight bytes.
+      const key = `k${String(++keys).padStart(5, "0")}`;
+      // A scan must find what was written on both sides of any new border.
+      const scanned = title.endsWith("scan") ? [`${key}a`, `${key}b`, `${key}c`] : [];
+      const [, write] = Object.entries(calls).find(([name]) =>
+        name.startsWith(sort === "raw" ? "raw put" : "commit"),
+      )!;
+      for (const one of scanned) await write(one);
       if (kind !== undefined) aimed.set(key, kind);
       const text = await call(key);
       // A change of a region can outlast its call, and would keep the next fault from acting.
       if (kind !== undefined && CATALOG[kind].resource === "cluster")
         await cluster.waitFor(() => allows(kind), CHANGE_WITHIN_MS);
       const isRefused = title === "raw swap" && text.includes("=");
-      if (!text.startsWith("ok") || isRefused) noticed.push(`${title}: ${text.slice(0, 300)}`);
+      const lacksKey = scanned.some((one) => !text.includes(`${one}=x`));
+      if (!text.startsWith("ok") || isRefused || lacksKey)
+        noticed.push(`${title}: ${text.slice(0, 300)}`);
     }
     return noticed;
   }
@@ -80,7 +84,7 @@ async function test(sort: "raw" | "transactions"): Promise<void> {
     injector.start((place) => {
       allows = place.allows;
       const kind = aimed.get(place.target.request.keys[0] ?? "");
-      if (kind === undefined || onlyHidden !== true || isHidden(kind, place.target))
+      if (kind === undefined || mix.onlyHidden !== true || isHidden(kind, place.target))
         return draw(place);
       isExempt = true;
       return undefined;
@@ -124,7 +128,10 @@ function drawFrom(aimed: Map<string, Kind>): Draw {
     if (choices.length === 0 || (target.txn && !target.commits && random() < 0.5)) return undefined;
     aimed.delete(key);
     const { moment, variant, seconds: all = [0] } = pick(random, choices);
-    const seconds = Math.min(ABSORBED_SECONDS, pick(random, all));
-    return { kind, site, number, moment, variant, seconds };
+    return softened(
+      { kind, site, number, moment, variant, seconds: pick(random, all) },
+      target,
+      mix,
+    );
   };
 }

@@ -49,6 +49,9 @@ async function callerOf(client: RealClient, pd: string): Promise<Caller> {
   for (const mode of client.commitModes)
     calls[`commit, ${mode}`] = call(txn!, (key) => ["append", mode, "x", key]);
   for (const mode of client.rawModes) calls[`raw ${mode}`] = call(raw!, (key) => [mode, "x", key]);
+  calls["raw delete"] = call(raw!, (key) => ["delete", key]);
+  if (client.language === "Go")
+    calls["raw delete-range"] = call(raw!, (key) => ["delete-range", key, `${key}z`]);
   for (const program of [txn!, raw!]) {
     const sort = program === raw ? "raw " : "";
     calls[`${sort}get`] = call(program, (key) => ["get", key]);
@@ -69,6 +72,16 @@ function rutileCaller(pd: string): Promise<Caller> {
       );
   const commit = (options: object): Call =>
     call((key) => txn.client.transaction((t) => t.put(key, "x"), options));
+  const scan =
+    (client: typeof txn.client | typeof raw.client): Call =>
+    async (key) => {
+      let found = "";
+      const read = async (): Promise<void> => {
+        for await (const pair of client.scan({ start: key, end: `${key}z` }))
+          found += ` ${Buffer.from(pair.key).toString()}=${Buffer.from(pair.value).toString()}`;
+      };
+      return (await call(read)(key)) + found;
+    };
   const calls = {
     "commit, one phase": commit({ onePC: true }),
     "commit, asynchronous": commit({ onePC: false, asyncCommit: true }),
@@ -76,7 +89,7 @@ function rutileCaller(pd: string): Promise<Caller> {
     "commit, pessimistic": commit({ pessimistic: true }),
     get: call((key) => txn.client.get(key)),
     "batch-get": call((key) => txn.client.batchGet([key])),
-    scan: call((key) => txn.client.scan({ start: key, end: `${key}z` }).next()),
+    scan: scan(txn.client),
     "raw put": call((key) => raw.client.put(key, "x")),
     "raw batch-put": call((key) => raw.client.batchPut([[key, "x"]])),
     "raw swap": async (key: string) => {
@@ -86,8 +99,9 @@ function rutileCaller(pd: string): Promise<Caller> {
       )(key);
       return isSwapped ? text : `ok ${key}=x`;
     },
+    "raw delete": call((key) => raw.client.delete(key)),
     "raw get": call((key) => raw.client.get(key)),
-    "raw scan": call((key) => raw.client.scan({ start: key, end: `${key}z` }).next()),
+    "raw scan": scan(raw.client),
   };
   return Promise.resolve({ calls, end: () => [txn.close(), raw.close()] });
 }

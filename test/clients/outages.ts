@@ -1,10 +1,15 @@
 /**
  * Compares, for each client and call, the error after a cut of `rutile chaos` with the error after
  * a real outage, in which every repeat loses its connection until the client gives up. The real
- * outages take up to 90 s, and all run at once. Arguments select clients by part of their name.
+ * outages take up to 90 s, and all run at once. It does so with one store and with three, where a
+ * client can try other stores, and compares the summary's counts with what the programs were told.
+ * Arguments select clients by part of their name, and `--stores` the sizes.
  */
+import { deepStrictEqual } from "node:assert";
+import { parseArgs } from "node:util";
 import { Cluster } from "../../chaos/cluster/cluster.ts";
 import { choiceOf, type Fault } from "../../chaos/faults/choices.ts";
+import type { Operation, Tally } from "../../chaos/faults/coverage.ts";
 import type { Draw } from "../../chaos/faults/draws.ts";
 import { Injector } from "../../chaos/faults/injector.ts";
 import { Targets } from "../../chaos/faults/traffic/targets.ts";
@@ -20,6 +25,13 @@ interface Told {
   readonly ms: number;
 }
 
+/** A call that the summary must count. */
+interface Made {
+  readonly operation: Operation;
+  readonly isCut: boolean;
+  readonly hasFailed: boolean;
+}
+
 /**
  * The calls that a cut ends early. The cut of any other is a real outage, and must only fail it.
  */
@@ -30,14 +42,16 @@ const SHORTENED: Readonly<Record<string, RegExp>> = {
   JavaScript: /^(?!raw swap)/,
 };
 
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { stores: { type: "string", default: "1,3" } },
+});
 const tally = createTally();
-const workspace = new Workspace();
-const cluster = new Cluster(workspace);
-const injector = new Injector(cluster, () => undefined);
-const targets = new Targets(new Transactions());
 /** The keys whose call has had its fault, and the transactions that are in a real outage. */
 const faulted = new Set<string>();
 const cutOff = new Set<object>();
+/** The keys whose fault has acted. */
+const acted = new Set<string>();
 let keys = 0;
 
 /** A key that begins with `cut` gets one fault of the injector. */
@@ -54,37 +68,65 @@ const draw: Draw = ({ site, number, target }) => {
 };
 
 /** A key that begins with `real` has an outage that never ends. */
-const intercept: Intercept = async (exchange) => {
-  const { request, txn, commits } = targets.of(exchange);
-  if (txn !== undefined && cutOff.has(txn)) return LOST;
-  const key = request.keys.find((one) => one.startsWith("real/"));
-  if (key === undefined) return injector.intercept(exchange);
-  if (key.endsWith("/read") || faulted.has(key)) return LOST;
-  if (!commits && request.kind !== "write") return exchange.forward();
-  const { response } = (await exchange.forward()) as { response?: { regionError?: object } };
-  if (response?.regionError !== undefined) return { ok: true, response };
-  faulted.add(key);
-  if (txn !== undefined) cutOff.add(txn);
-  return LOST;
-};
+const interceptOf =
+  (injector: Injector, targets = new Targets(new Transactions())): Intercept =>
+  async (exchange) => {
+    const { request, txn, commits } = targets.of(exchange);
+    if (txn !== undefined && cutOff.has(txn)) return LOST;
+    const key = request.keys.find((one) => one.startsWith("real/"));
+    if (key === undefined) return injector.intercept(exchange);
+    if (key.endsWith("/read") || faulted.has(key)) return LOST;
+    if (!commits && request.kind !== "write") return exchange.forward();
+    const { response } = (await exchange.forward()) as { response?: { regionError?: object } };
+    if (response?.regionError !== undefined) return { ok: true, response };
+    faulted.add(key);
+    if (txn !== undefined) cutOff.add(txn);
+    return LOST;
+  };
 
-try {
-  const clients = await testedClients(process.argv.slice(2), tally);
-  await cluster.open({ stores: 1, members: 1 }, intercept);
-  injector.start(draw);
-  await Promise.all(clients.map(compare));
-} finally {
-  await cluster.close();
-  workspace.clear();
-}
+const clients = await testedClients(positionals, tally);
+for (const stores of values.stores.split(",")) await testWith(Number(stores));
 tally.end();
 
+async function testWith(stores: number): Promise<void> {
+  const workspace = new Workspace();
+  const cluster = new Cluster(workspace);
+  const injector = new Injector(cluster, (one) => acted.add(one.keys[0]!));
+  const where = stores === 1 ? "1 store" : `${stores} stores`;
+  try {
+    await cluster.open({ stores, members: 1 }, interceptOf(injector));
+    injector.start(draw);
+    const made = await Promise.all(clients.map((client) => compare(client, cluster.pd, where)));
+    await tally.check(`${where}: the summary counts what the programs saw`, async () =>
+      deepStrictEqual(injector.traffic.tallies.coverage.operations, talliesOf(made.flat())),
+    );
+  } finally {
+    await cluster.close();
+    workspace.clear();
+  }
+}
+
 /** A broken stream fails all its calls, so the outages have a client of their own. */
-async function compare({ name, language, connect }: Tested): Promise<void> {
-  const [cut, real] = await Promise.all([connect(cluster.pd), connect(cluster.pd)]);
-  const timed = async (call: Call, prefix: string, title: string): Promise<Told> => {
+async function compare(client: Tested, pd: string, where: string): Promise<readonly Made[]> {
+  const { name, language, connect } = client;
+  const [cut, real] = await Promise.all([connect(pd), connect(pd)]);
+  const made: Made[] = [];
+  const timed = async (call: Call, prefix: string, title: string, tries = 3): Promise<Told> => {
     const startMs = performance.now();
-    const text = await call(`${prefix}/${++keys}/${/get|scan/.test(title) ? "read" : "write"}`);
+    const isRead = /get|scan/.test(title);
+    const key = `${prefix}/${++keys}/${isRead ? "read" : "write"}`;
+    const text = await call(key);
+    const operation = isRead ? "read" : title.startsWith("raw") ? "write" : "commit";
+    if (prefix !== "real")
+      made.push({ operation, isCut: acted.has(key), hasFailed: isError(text) });
+    // These commits first read or lock their key.
+    const reads =
+      operation === "commit" && (language !== "JavaScript" || /pessimistic/.test(title));
+    if (prefix !== "real" && reads)
+      made.push({ operation: "read", isCut: false, hasFailed: false });
+    // A write whose first attempt meets a new leader has no answer to lose.
+    const isMissed = prefix === "cut" && !acted.has(key) && !isError(text);
+    if (isMissed && tries > 1) return timed(call, prefix, title, tries - 1);
     return { text, ms: Math.round(performance.now() - startMs) };
   };
   // A first call also connects, which can take longer than a client waits.
@@ -96,18 +138,34 @@ async function compare({ name, language, connect }: Tested): Promise<void> {
     const isShortened = SHORTENED[language]?.test(title) === true;
     const afterOutage = isShortened ? timed(real.calls[title]!, "real", title) : afterCut;
     const both = Promise.all([afterCut, afterOutage]);
-    checks.push(both.then(([short, long]) => judge(`${name}, ${title}`, short, long)));
+    checks.push(both.then(([short, long]) => judge(`${name}, ${where}, ${title}`, short, long)));
     if (isShortened) await afterCut;
   }
   await Promise.all(checks);
   await Promise.all([cut.end(), real.end()]);
+  return made;
+}
+
+function talliesOf(made: readonly Made[]): Record<Operation, Tally> {
+  const tallyOf = (wanted: Operation): Tally => {
+    const calls = made.filter(({ operation }) => operation === wanted);
+    return {
+      total: calls.length,
+      faulted: calls.filter(({ isCut }) => isCut).length,
+      seen: calls.filter(({ hasFailed }) => hasFailed).length,
+    };
+  };
+  return { commit: tallyOf("commit"), write: tallyOf("write"), read: tallyOf("read") };
+}
+
+function isError(text: string): boolean {
+  return !/^ok|^unknown no answer$/.test(text);
 }
 
 function judge(title: string, cut: Told, outage: Told): void {
   const instead = cut === outage ? "" : `, as an outage does after ${outage.ms} ms`;
   const line = `${title}: fails after ${cut.ms} ms${instead}`;
-  const isError = !/^ok|^unknown no answer$/.test(cut.text);
-  if (isError && errorOf(cut.text) === errorOf(outage.text)) tally.passed(line);
+  if (isError(cut.text) && errorOf(cut.text) === errorOf(outage.text)) tally.passed(line);
   else tally.failed(line, `the cut gave:    ${cut.text}\nthe outage gave: ${outage.text}`);
 }
 

@@ -6,6 +6,14 @@ import type { FaultTime } from "../fault-time.ts";
 import type { Target } from "../traffic/targets.ts";
 import type { Cut, CutOptions } from "./cuts.ts";
 
+/** How a fault has turned out otherwise than it was drawn. */
+export interface Deviation {
+  /** The kind that has acted instead. */
+  readonly kind?: Fault["kind"];
+  /** Whether the request had its answer before the fault took effect. */
+  readonly isMissed?: boolean;
+}
+
 export interface Action {
   readonly fault: Fault;
   readonly target: Target;
@@ -31,7 +39,9 @@ export interface Action {
   /** Work that outlasts the request. Healing waits for it. */
   readonly background: (work: Promise<unknown>) => void;
   /** Lists the fault as one that has acted. `effect` is asked when the report is written. */
-  readonly record: (effect: () => string) => void;
+  readonly record: (effect: () => string, deviation?: Deviation) => void;
+  /** For a new border that a transactional client cannot decode. */
+  readonly noteRawBorder: () => void;
   /** Counts the call as one that fails for the program. A cut does that itself. */
   readonly noteSeen: () => void;
 }

@@ -2,15 +2,18 @@
  * The faults that lose, delay or refuse a request, or act as another client would. Every success
  * and all data that a client gets come from a store.
  */
+import { assert } from "../../../engine/base/assert.ts";
+import type { Key } from "../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import * as errors from "../../../engine/protocol/gen/errorpb.ts";
 import * as rpc from "../../../engine/protocol/gen/kvrpcpb.ts";
+import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { isSuccess, LOST, type Outcome } from "../../relay/exchange.ts";
-import { borderText, describeTarget } from "../text.ts";
+import { describeTarget, keyOf } from "../text.ts";
 import { contextOf, isRead, type Target } from "../traffic/targets.ts";
 import type { Act, Action } from "./action.ts";
 import type { CutOptions } from "./cuts.ts";
-import { sortedKeys, splitAt } from "./region-faults.ts";
+import { sortedKeys } from "./region-faults.ts";
 import { regionError, storeError } from "./repeats.ts";
 
 /** The usual life of a lock that nobody releases. */
@@ -44,10 +47,14 @@ const endOf = ({ txn }: Target): string =>
 const after = (other: Target | undefined): string =>
   other === undefined ? "" : ` after ${describeTarget(other)}`;
 
+/** A client that has left an attempt may have had its answer from a repeat, which no cut undoes. */
+const awaitsSuccess = ({ exchange }: Target, outcome: Outcome): boolean =>
+  isSuccess(outcome) && exchange.isOpen();
+
 export const lostAnswer: Act = async (action) => {
   const { target, deliver, record } = action;
   const outcome = await deliver();
-  if (!isSuccess(outcome)) return outcome;
+  if (!awaitsSuccess(target, outcome)) return outcome;
   if (target.commits) record(() => "");
   else if (target.txn) record(() => `it was cut off with its locks in place, and ${endOf(target)}`);
   else record(() => `this write took effect, but its answer was lost, and ${repeatsOf(action)}`);
@@ -82,20 +89,38 @@ export const repeatedWrite: Act = async ({ deliver, wait, record, time }) => {
   return LOST;
 };
 
+/**
+ * As if the batch spanned two regions. A real border there could be one that no transaction
+ * decodes.
+ */
 export const partialBatch: Act = async (action) => {
-  const { target, cut, forward, record, time } = action;
+  const { target, record } = action;
+  const { call, send } = target.exchange;
   const keys = sortedKeys(target.request.keys);
-  const border = await time.during(splitAt(action, keys));
-  if (border === undefined) return forward();
-  const scope = ({ exchange: { call }, request }: Target): boolean =>
-    call.method === target.exchange.call.method &&
-    request.keys.includes(keys.at(-1)!) &&
-    request.keys.every((key) => key >= border);
-  const made = cut({ scope, policy: policyOf(action) });
-  const part = (): string => (made.failures > 0 ? ", and the last part failed" : "");
-  record(() => `a split divided it at ${borderText(target, border)}${part()}`);
-  return forward();
+  const border = keys[keys.length >> 1]!;
+  const outcome = await send(partBelow(call, border));
+  if (!awaitsSuccess(target, outcome)) return outcome;
+  const part = `only the keys below ${keyOf(target, border)} were written`;
+  record(() => `${part}, and ${repeatsOf(action)}`);
+  return cutOff(action);
 };
+
+function partBelow(call: TikvCall, border: Key): TikvCall {
+  if (call.method === "RawBatchDelete")
+    return {
+      ...call,
+      request: { ...call.request, keys: call.request.keys.filter((key) => key < border) },
+    };
+  assert(call.method === "RawBatchPut", "a raw batch puts or deletes");
+  const { pairs, ttls } = call.request;
+  const isBelow = (_: unknown, i: number): boolean => pairs[i]!.key < border;
+  // A single time to live holds for all pairs.
+  const part = {
+    pairs: pairs.filter(isBelow),
+    ttls: ttls.length > 1 ? ttls.filter(isBelow) : ttls,
+  };
+  return { ...call, request: { ...call.request, ...part } };
+}
 
 export const hold: Act = async ({ fault, forward, wait, record, time }) => {
   const answer = fault.moment === "answer" ? await forward() : undefined;

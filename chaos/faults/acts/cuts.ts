@@ -9,6 +9,7 @@
 import { assert } from "../../../engine/base/assert.ts";
 import type { Outcome } from "../../relay/exchange.ts";
 import type { FaultTime } from "../fault-time.ts";
+import { traceOf } from "../traffic/own-calls.ts";
 import { isAwaited, type Target } from "../traffic/targets.ts";
 import type { Transaction } from "../traffic/transactions.ts";
 import { type Attempts, outagePolicy, type Policy } from "./repeats.ts";
@@ -66,13 +67,14 @@ export class Cut {
       if (this.#calls.delete(target.identity) && isAwaited(target)) onSeen(false);
       return undefined;
     }
-    let attempts = this.#calls.get(target.identity) ?? firstAttempt(nowMs);
+    let attempts = this.#calls.get(target.identity) ?? firstAttempt(target, nowMs);
     let step = policy(target, attempts, nowMs);
     if (step.type === "new call") {
-      // Only client-go tells the repeats of two equal calls apart, so its first call fails on.
-      if (!this.#isWhole && target.exchange.client !== "go") this.#giveUp(target, nowMs);
+      // If a client tells the repeats of two equal calls apart, its first call fails on.
+      const marksRepeats = target.exchange.client === "go" || attempts.trace !== undefined;
+      if (!this.#isWhole && !marksRepeats) this.#giveUp(target, nowMs);
       if (!this.#isWhole) return undefined;
-      attempts = firstAttempt(nowMs);
+      attempts = firstAttempt(target, nowMs);
       step = policy(target, attempts, nowMs);
     }
     assert(step.type === "fail", "the first attempt of a call fails");
@@ -135,7 +137,8 @@ export class Cuts {
   }
 }
 
-const firstAttempt = (nowMs: number): Attempts => ({
+const firstAttempt = ({ exchange }: Target, nowMs: number): Attempts => ({
+  trace: traceOf(exchange),
   count: 0,
   firstMs: nowMs,
   lastMs: nowMs,

@@ -1,10 +1,13 @@
 /** Changes the region of a request while the request waits. The store then answers it as usual. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { assert } from "../../../engine/base/assert.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
-import { ceilMemcomparable } from "../../../engine/base/memcomparable.ts";
+import * as memcomparable from "../../../engine/base/memcomparable.ts";
 import * as rpc from "../../../engine/protocol/gen/kvrpcpb.ts";
-import type { Exchange } from "../../relay/exchange.ts";
-import { borderText } from "../text.ts";
+import { type Exchange, isSuccess } from "../../relay/exchange.ts";
+import { patienceMs } from "../absorbed.ts";
+import type { Kind } from "../catalog.ts";
+import { keyOf } from "../text.ts";
 import { contextOf } from "../traffic/targets.ts";
 import type { Act, Action } from "./action.ts";
 
@@ -16,41 +19,60 @@ interface Region {
   readonly leader: { readonly store_id: number } | null;
 }
 
+interface Effect {
+  readonly text: string;
+  /** Set if only a part of the change was made, which is a fault of this kind. */
+  readonly kind?: Kind;
+}
+
 /** Says what has changed, if anything has. */
-type Change = (action: Action) => Promise<string | undefined>;
+type Change = (action: Action) => Promise<Effect | undefined>;
 
 const WITHIN_MS = 5000;
-/** Rust's client gives up an attempt after 2 s, and does not repeat a raw scan. */
-const RUST_WAITS_MS = 1000;
+/** No change takes so long. */
+const MAX_WAIT_MS = 60_000;
 /** `rutile/client` soon leaves a silent store that no longer leads, and cannot repeat a swap. */
 const RUTILE_SWAP_WAITS_MS = 100;
 
 export const sortedKeys = (keys: readonly Key[]): readonly Key[] =>
   [...new Set(keys)].sort((a, b) => (a < b ? -1 : 1));
 
-/** Splits at the middle one of the sorted keys. Returns the new border, if there is one. */
-export async function splitAt(action: Action, keys: readonly Key[]): Promise<Key | undefined> {
-  const { call, send } = action.target.exchange;
-  const isRawKv = call.method.startsWith("Raw");
-  const middle = keys[keys.length >> 1];
-  if (!middle) return undefined;
-  // Under API version 2 the store encodes every border.
-  const mustEncode = isRawKv && action.hasTransactions && !action.target.request.prefixBytes;
-  const key = mustEncode ? ceilMemcomparable(middle) : middle;
-  const fields = { context: contextOf(action.target), splitKeys: [key], isRawKv };
-  const sent = await send({ method: "SplitRegion", request: rpc.SplitRegionRequest.make(fields) });
-  return sent.ok && (sent.response as rpc.SplitRegionResponse).regions.length > 1 ? key : undefined;
-}
-
 /** Splits between the keys that the request reads or writes, or else at its only key. */
 const splitWithin: Change = async (action) => {
-  const { request, exchange } = action.target;
+  const { target, fault } = action;
+  const keys = sortedKeys([...target.request.keys, ...(await scannedKeys(action))]);
+  const { call, send } = target.exchange;
+  const isRawKv = call.method.startsWith("Raw");
+  // Under API version 2 the store encodes every border.
+  const isBare = isRawKv && !target.request.prefixBytes;
+  const mustEncode = isBare && (action.hasTransactions || fault.encodesBorder === true);
+  const middle = keys[(keys.length - Number(mustEncode)) >> 1];
+  if (!middle) return undefined;
+  const key = mustEncode ? encodedAbove(middle, action.time.elapsedMs) : middle;
+  const fields = { context: contextOf(target), splitKeys: [key], isRawKv };
+  const sent = await send({ method: "SplitRegion", request: rpc.SplitRegionRequest.make(fields) });
+  if (!sent.ok || (sent.response as rpc.SplitRegionResponse).regions.length < 2) return undefined;
+  if (isBare && !mustEncode) action.noteRawBorder();
+  return { text: `its region split ${mustEncode ? "above" : "at"} ${keyOf(target, middle)}` };
+};
+
+/**
+ * An encoded key that lies just above a raw one. Raw keys with the same first eight bytes have none
+ * between them, so each border gets a lower suffix than the last, and splits their region again.
+ */
+function encodedAbove(key: Key, nowMs: number): Key {
+  const next = memcomparable.decodeMemcomparable(memcomparable.ceilMemcomparable(key));
+  assert(next.ok, "the ceiling of a key is an encoded key");
+  const suffix = memcomparable.descendingSuffix(BigInt(Math.floor(nowMs)));
+  return memcomparable.encodeMemcomparable((next.key + suffix) as Key);
+}
+
+/** What a scan finds now. Any other request has none. */
+async function scannedKeys({ target: { request, exchange } }: Action): Promise<readonly Key[]> {
   const scan = request.kind === "scan" ? await exchange.send(exchange.call) : undefined;
   const { pairs, kvs } = (scan?.ok ? scan.response : {}) as Record<string, readonly rpc.KvPair[]>;
-  const found = (pairs ?? kvs ?? []).map(({ key }) => key);
-  const border = await splitAt(action, sortedKeys([...request.keys, ...found]));
-  return border && `its region split at ${borderText(action.target, border)}`;
-};
+  return (pairs ?? kvs ?? []).map(({ key }) => key);
+}
 
 const regionOf = ({ cluster, target }: Action): Promise<Region | undefined> =>
   cluster.api<Region>(`region/id/${contextOf(target)?.regionId}`);
@@ -58,18 +80,19 @@ const regionOf = ({ cluster, target }: Action): Promise<Region | undefined> =>
 /** Gives PD an operator, and waits until the region shows its effect. */
 const operate =
   (action: Action, operator: object, isDone: (region: Region) => boolean) =>
-  async (effect: string): Promise<string | undefined> => {
+  async (effect: string): Promise<Effect | undefined> => {
     const { cluster } = action;
     if ((await cluster.api("operators", operator)) === undefined) return undefined;
     const holds = (): Promise<boolean> => regionOf(action).then((now) => !!now && isDone(now));
-    return (await cluster.waitFor(holds, WITHIN_MS)) ? effect : "PD began to change its region";
+    const isComplete = await cluster.waitFor(holds, WITHIN_MS);
+    return { text: isComplete ? effect : "PD began to change its region" };
   };
 
-/** How long a request may wait for a change without failing its call; undefined for any time. */
-function longestWaitMs({ client, call }: Exchange): number | undefined {
-  if (client === "rust") return RUST_WAITS_MS;
-  const isRutile = client === "rutile" || client === "oldRutile";
-  return isRutile && call.method === "RawCompareAndSwap" ? RUTILE_SWAP_WAITS_MS : undefined;
+/** How long a request may wait for a change without failing its call. */
+function longestWaitMs(exchange: Exchange): number {
+  const isRutile = exchange.client === "rutile" || exchange.client === "oldRutile";
+  const isSwap = isRutile && exchange.call.method === "RawCompareAndSwap";
+  return Math.min(patienceMs(exchange), isSwap ? RUTILE_SWAP_WAITS_MS : MAX_WAIT_MS);
 }
 
 const before =
@@ -77,15 +100,21 @@ const before =
   async (action) => {
     const { target, time, record, background, forward } = action;
     let when = "before it arrived";
+    let isMissed = false;
     const changing = time.during(change(action), 300).then((effect) => {
-      const text = `${when}, ${effect}`;
-      return effect === undefined ? undefined : record(() => text);
+      if (effect === undefined) return undefined;
+      const text = `${when}, ${effect.text}`;
+      return record(() => text, { ...effect, isMissed });
     });
     background(changing);
-    const waitMs = longestWaitMs(target.exchange);
-    await (waitMs === undefined ? changing : Promise.race([changing, sleep(waitMs)]));
+    const timer = new AbortController();
+    const waited = sleep(longestWaitMs(target.exchange), undefined, { signal: timer.signal });
+    await Promise.race([changing, waited]).finally(() => timer.abort());
     when = "around its arrival";
-    return forward();
+    const outcome = await forward();
+    isMissed = isSuccess(outcome);
+    if (isMissed) when = "just after its answer";
+    return outcome;
   };
 
 export const split: Act = before(splitWithin);
@@ -95,16 +124,22 @@ export const merge: Act = before(async (action) => {
   const id = contextOf(target)?.regionId;
   const sibling = async (): Promise<number | undefined> =>
     (await cluster.api<{ regions: readonly Region[] }>(`regions/sibling/${id}`))?.regions[0]?.id;
-  const first = (await sibling()) === undefined ? await splitWithin(action) : undefined;
-  if (first) await cluster.waitFor(async () => (await sibling()) !== undefined, WITHIN_MS);
-  const version = (await regionOf(action))?.epoch.version ?? Infinity;
-  const operator = {
-    name: "merge-region",
-    source_region_id: await sibling(),
-    target_region_id: id,
+  const isAlone = (await sibling()) === undefined;
+  const first = isAlone ? await splitWithin(action) : undefined;
+  // A store can answer Python's scan by an outdated route only if it has seen that route in use.
+  if (!isAlone) await scannedKeys(action);
+  let merged: Effect | undefined;
+  const hasBegun = async (): Promise<boolean> => {
+    const source = await sibling();
+    const version = (await regionOf(action))?.epoch.version ?? Infinity;
+    const operator = { name: "merge-region", source_region_id: source, target_region_id: id };
+    const merging = operate(action, operator, ({ epoch }) => epoch.version > version);
+    merged = await merging(`${first ? `${first.text}, and then` : "its region"} merged`);
+    return merged !== undefined;
   };
-  const merging = operate(action, operator, ({ epoch }) => epoch.version > version);
-  return (await merging(`${first ? `${first}, and then` : "its region"} merged`)) ?? first;
+  // PD refuses the merge until it knows both halves of the split.
+  await (first ? cluster.waitFor(hasBegun, WITHIN_MS) : hasBegun());
+  return merged ?? (first && { ...first, kind: "split" });
 });
 
 const storesOf = (region: Region | undefined): readonly (number | undefined)[] =>
@@ -130,5 +165,7 @@ export const newLeader: Act = before(async (action) => {
 });
 
 export const newPdLeader: Act = before(async ({ cluster }) =>
-  (await cluster.api("leader/resign", {})) === undefined ? undefined : "PD's leader resigned",
+  (await cluster.api("leader/resign", {})) === undefined
+    ? undefined
+    : { text: "PD's leader resigned" },
 );

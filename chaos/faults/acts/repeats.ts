@@ -11,6 +11,7 @@ import * as errors from "../../../engine/protocol/gen/errorpb.ts";
 import * as rpc from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { TIKV_SERVICE, type TikvCall } from "../../../engine/protocol/services.ts";
 import { LOST, type Outcome, SEND_ALONE } from "../../relay/exchange.ts";
+import { traceOf } from "../traffic/own-calls.ts";
 import { contextOf, type Target } from "../traffic/targets.ts";
 
 /** Mutable. The failed attempts of one call. */
@@ -20,6 +21,8 @@ export interface Attempts {
   lastMs: number;
   /** The longest pause between two attempts. */
   longestPauseMs: number;
+  /** The mark of the first attempt, if its client marks its calls. */
+  readonly trace?: string | undefined;
 }
 
 export type Step =
@@ -49,11 +52,14 @@ const GO_UNMARKED: readonly TikvCall["method"][] = [
   "RawBatchGet",
   "RawBatchPut",
   "RawBatchDelete",
+  "RawDeleteRange",
 ];
 /**
  * Java's default timeout for a raw call. A client that the relay does not know gets this time too.
  */
 const JAVA_GIVES_UP_MS = 2000;
+/** Once its pauses have grown, Java's are longer than this. */
+const JAVA_LEAST_PAUSE_MS = 190;
 /** A little more than the default timeout of `rutile/client`. */
 const RUTILE_HAS_GIVEN_UP_MS = 22_000;
 
@@ -145,11 +151,14 @@ const rustCall: Policy = (target, { count }) => {
 };
 
 /**
- * A program sets the timeouts of Java's client. Its pauses grow until it gives up, so a short one
- * after long ones belongs to a new call.
+ * A program sets the timeouts of Java's client, so only its traces tell when a raw call has ended.
+ * Without them, its pauses grow until it gives up, so a short one after long ones is a new call.
  */
-const javaCall: Policy = (_, { firstMs, lastMs, longestPauseMs }, nowMs) =>
-  nowMs - firstMs > JAVA_GIVES_UP_MS && nowMs - lastMs < longestPauseMs / 4 ? NEW_CALL : AGAIN;
+const javaCall: Policy = (target, { firstMs, lastMs, longestPauseMs, trace }, nowMs) => {
+  if (trace !== undefined) return traceOf(target.exchange) === trace ? AGAIN : NEW_CALL;
+  const isShort = nowMs - lastMs < Math.min(longestPauseMs / 4, JAVA_LEAST_PAUSE_MS);
+  return nowMs - firstMs > JAVA_GIVES_UP_MS && isShort ? NEW_CALL : AGAIN;
+};
 
 const unknownCall: Policy = (_, { firstMs }, nowMs) =>
   nowMs - firstMs > JAVA_GIVES_UP_MS ? NEW_CALL : AGAIN;

@@ -12,9 +12,9 @@ export interface Setting {
   readonly isKnownKey: boolean;
 }
 
-/** Of a request, only so many keys and so many bytes of a key or value are looked at. */
+/** A draw looks only at so many keys, at both ends of each, and at the start of a value. */
 const MAX_KEYS = 16;
-const MAX_KEY_BYTES = 96;
+const END_BYTES = 96;
 const MAX_VALUE_BYTES = 32;
 /** Sorts are formed from the first word of the keys, from the first two, and so on. */
 const WORD_COUNTS = [1, 2, 3, Infinity];
@@ -31,7 +31,7 @@ export const wordsOf = (shape: string): readonly string[] =>
   shape.match(/[^A-Za-z]*[A-Za-z]+(?:[^A-Za-z]+$)?/g) ?? [shape];
 
 /** The shapes of the keys that a request is about. A commit is about all of its transaction's. */
-export function shapesOf({ request, txn, commits }: Target): readonly string[] {
+function shapesOf({ request, txn, commits }: Target): readonly string[] {
   const keys = commits && txn!.writes.size > 0 ? [...txn!.writes] : request.keys;
   return shapesOfKeys(keys, request.prefixBytes);
 }
@@ -72,7 +72,8 @@ const magnitudeOf = (count: number): number => Math.ceil(Math.log2(1 + count));
 function shapesOfKeys(keys: readonly Key[], prefixBytes = 0): readonly string[] {
   const shapes = keys
     .slice(0, MAX_KEYS)
-    .map((key) => shapeOf(key.slice(prefixBytes, prefixBytes + MAX_KEY_BYTES)));
+    .map((key) => shapeOf(key.slice(prefixBytes)))
+    .map((shape) => shape.slice(0, END_BYTES) + shape.slice(END_BYTES).slice(-END_BYTES));
   return shapes.length === 0 ? [""] : [...new Set(shapes)].sort();
 }
 

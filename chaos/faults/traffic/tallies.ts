@@ -1,18 +1,30 @@
 /** Counts the requests of one run for its coverage. */
+import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { type Coverage, MAX_SORTS, type Operation, type Tally } from "../coverage.ts";
-import { shapesOf, wordsOf } from "./sorts.ts";
+import { remember } from "./bounded.ts";
+import { traceOf } from "./own-calls.ts";
+import { shapeOf } from "./sorts.ts";
 import { isRead, type Target } from "./targets.ts";
 
 /** Mutable. What has become of one commit, write or read. */
-export interface Fate {
+interface Fate {
   isFaulted: boolean;
   isSeen: boolean;
+  readonly sorts: Set<string>;
 }
 
 type Counts = { -readonly [Name in keyof Tally]: number };
 
-/** More different words than this at one place of a key are taken for names or ids. */
-const MAX_WORDS = 12;
+/** A program's calls that no fault is aimed at. */
+const IMMUNE: readonly TikvCall["method"][] = [
+  "Coprocessor",
+  "KvBufferBatchGet",
+  "KvDeleteRange",
+  "KvFlush",
+  "RawBatchScan",
+  "RawChecksum",
+  "UnsafeDestroyRange",
+];
 
 export class Tallies {
   readonly #counts: Readonly<Record<Operation, Counts>> = {
@@ -22,24 +34,37 @@ export class Tallies {
   };
   /** By operation and shape of a key, whether such a request has met a fault. */
   readonly #sorts = new Map<string, boolean>();
+  #hasMoreSorts = false;
   /** All prewrites and the commit request of a transaction share one entry. */
   readonly #fates = new WeakMap<object, Fate>();
+  /** The raw calls whose last attempt has failed, so that their client may repeat it. */
+  readonly #unfinished = new Map<string, Fate>();
 
   /** For each request of the program. Its first count must precede its other notes. */
   noteRequest(target: Target): void {
     const owner = ownerOf(target);
-    if (!this.#fates.has(owner)) {
-      this.#fates.set(owner, { isFaulted: false, isSeen: false });
-      this.#counts[operationOf(target)].total += 1;
+    const fate = this.#fates.get(owner) ?? this.#repeated(target) ?? this.#begin(target);
+    this.#fates.set(owner, fate);
+    const { kind, keys, prefixBytes } = target.request;
+    // A commit request repeats the keys of the prewrites, and those that were only locked.
+    if (kind === "commit" && fate.sorts.size > 0) return;
+    const name = kind === "scan" ? "scan from" : `${operationOf(target)} of`;
+    for (const key of keys.length === 0 ? [""] : keys) {
+      const sort = `${name} ${shapeOf(key.slice(prefixBytes)) || "no key"}`;
+      if (this.#noteSort(sort, fate.isFaulted)) fate.sorts.add(sort);
     }
-    this.#noteSorts(target, this.#fates.get(owner)!.isFaulted);
+  }
+
+  /** For any call, so that the coverage also has the sorts that can meet no fault. */
+  noteIfImmune({ exchange: { call } }: Target): void {
+    if (IMMUNE.includes(call.method)) this.#noteSort(`${call.method}, which gets no faults`, false);
   }
 
   noteFault(target: Target): void {
     const fate = this.#fates.get(ownerOf(target))!;
     if (!fate.isFaulted) this.#counts[operationOf(target)].faulted += 1;
     fate.isFaulted = true;
-    this.#noteSorts(target, true);
+    for (const sort of fate.sorts) this.#sorts.set(sort, true);
   }
 
   /** Whether the call has failed for the program. A later answer to a repeat can correct it. */
@@ -49,24 +74,34 @@ export class Tallies {
     fate.isSeen = isSeen;
   }
 
-  get coverage(): Coverage {
-    const sorts = new Map<string, boolean>();
-    const entries = [...this.#sorts].map(([sort, isFaulted]) => ({
-      words: wordsOf(sort),
-      isFaulted,
-    }));
-    mergeNames("", entries, sorts);
-    return { operations: structuredClone(this.#counts), sorts };
+  /** For each answer. Unless it `isFinal`, the client repeats the request. */
+  noteAnswer(target: Target, isFinal: boolean): void {
+    const fate = isFinal || target.txn !== undefined ? undefined : this.#fates.get(target);
+    if (fate?.isSeen === false) remember(this.#unfinished, callOf(target), fate);
   }
 
-  #noteSorts(target: Target, isFaulted: boolean): void {
-    const name = target.request.kind === "scan" ? "scan from" : `${operationOf(target)} of`;
-    for (const shape of shapesOf(target)) {
-      const sort = `${name} ${shape || "no key"}`;
-      const wasFaulted = this.#sorts.get(sort);
-      if (wasFaulted !== undefined || this.#sorts.size < MAX_SORTS)
-        this.#sorts.set(sort, isFaulted || wasFaulted === true);
-    }
+  get coverage(): Coverage {
+    const operations = structuredClone(this.#counts);
+    return { operations, sorts: new Map(this.#sorts), hasMoreSorts: this.#hasMoreSorts };
+  }
+
+  #begin(target: Target): Fate {
+    this.#counts[operationOf(target)].total += 1;
+    return { isFaulted: false, isSeen: false, sorts: new Set() };
+  }
+
+  #repeated(target: Target): Fate | undefined {
+    const fate = this.#unfinished.get(callOf(target));
+    this.#unfinished.delete(callOf(target));
+    return fate;
+  }
+
+  /** Returns whether the sort has room. */
+  #noteSort(sort: string, isFaulted: boolean): boolean {
+    const hasRoom = this.#sorts.has(sort) || this.#sorts.size < MAX_SORTS;
+    if (hasRoom) this.#sorts.set(sort, isFaulted || this.#sorts.get(sort) === true);
+    else this.#hasMoreSorts = true;
+    return hasRoom;
   }
 }
 
@@ -78,28 +113,4 @@ function operationOf(target: Target): Operation {
 const ownerOf = (target: Target): object =>
   (operationOf(target) === "commit" ? target.txn : undefined) ?? target;
 
-interface Entry {
-  readonly words: readonly string[];
-  readonly isFaulted: boolean;
-}
-
-/** Adds the entries to `sorts`. Many rare words after one prefix become one sort, as `user/*`. */
-function mergeNames(prefix: string, entries: readonly Entry[], sorts: Map<string, boolean>): void {
-  const byWord = new Map<string | undefined, Entry[]>();
-  for (const entry of entries) {
-    const [word] = entry.words;
-    if (!byWord.has(word)) byWord.set(word, []);
-    byWord.get(word)!.push(entry);
-  }
-  const hasFault = (some: readonly Entry[]): boolean => some.some(({ isFaulted }) => isFaulted);
-  for (const [word, group] of byWord) {
-    if (word === undefined) sorts.set(prefix, hasFault(group));
-    else if (byWord.size > MAX_WORDS && group.length <= MAX_WORDS) {
-      const sort = `${prefix}${/^[^A-Za-z]*/.exec(word)![0]}*`;
-      sorts.set(sort, sorts.get(sort) === true || hasFault(group));
-    } else {
-      const rest = group.map(({ words, isFaulted }) => ({ words: words.slice(1), isFaulted }));
-      mergeNames(prefix + word, rest, sorts);
-    }
-  }
-}
+const callOf = ({ identity, exchange }: Target): string => identity + (traceOf(exchange) ?? "");

@@ -1,5 +1,7 @@
 /** All that the relays have learned about the program from its requests. */
 import { Defects } from "../defects.ts";
+import { Activity } from "./activity.ts";
+import { OwnCalls } from "./own-calls.ts";
 import { Overlaps } from "./overlaps.ts";
 import { Retries } from "./retries.ts";
 import { Tallies } from "./tallies.ts";
@@ -13,11 +15,16 @@ export class Traffic {
   readonly overlaps: Overlaps = new Overlaps();
   readonly tallies: Tallies = new Tallies();
   readonly defects: Defects = new Defects();
+  readonly ownCalls: OwnCalls = new OwnCalls();
+  readonly activity: Activity = new Activity();
+  /** The calls of the program and their repeats, since the faults have begun. */
+  calls = 0;
   /** Whether the program or its setup has made a transaction. */
   hasTransactions = false;
 
   /** Counts a new request of the program, which `overlaps.end` must follow. Else undefined. */
   begin(target: Target): Position | undefined {
+    this.tallies.noteIfImmune(target);
     const position = this.targets.count(target);
     if (position === undefined) return undefined;
     this.overlaps.begin(target);

@@ -26,7 +26,7 @@ import {
   type ScanRequest,
   type ScanResponse,
 } from "../../protocol/gen/kvrpcpb.ts";
-import { protectionLog } from "../../protocol/protections.ts";
+import { INCOMPLETE_SCAN, protectionLog } from "../../protocol/protections.ts";
 import type { TikvCall } from "../../protocol/services.ts";
 import { INVALID_ARGUMENT, UNAVAILABLE } from "../../protocol/status.ts";
 import { regionErrorReply, staleCommand } from "../../region/errors.ts";
@@ -260,4 +260,4 @@ const repeat = ({ method, waiter }: Scan<unknown>, error = staleCommand()): void
   waiter.answered(regionErrorReply(method, error).response);
 
 const fail = ({ waiter }: Scan<unknown>, cause: string, remedy: string): void =>
-  waiter.refused(UNAVAILABLE, `the scan would be incomplete: ${cause}; ${remedy}`);
+  waiter.refused(UNAVAILABLE, `${INCOMPLETE_SCAN}: ${cause}; ${remedy}`);

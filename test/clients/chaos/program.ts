@@ -4,6 +4,7 @@
  *
  *     NUMBER get KEY | batch-get KEY... | scan START END
  *     NUMBER put VALUE KEY | batch-put VALUE KEY... | delete KEY | swap VALUE KEY [EXPECTED]
+ *     NUMBER delete-range START END       only in Go
  *     NUMBER append MODE SUFFIX KEY...    one transaction that appends to the value of each key
  *
  * In the mode `blind`, which Rust and Python have, `append` sets the keys without reading them.

@@ -78,6 +78,8 @@ func rawCalls(client *rawkv.Client) error {
 			return nil, client.Put(ctx, args[1], args[0])
 		case "delete":
 			return nil, client.Delete(ctx, args[0])
+		case "delete-range":
+			return nil, client.DeleteRange(ctx, args[0], args[1])
 		case "batch-put":
 			var values [][]byte
 			for range args[1:] {

@@ -73,7 +73,7 @@ const KINDS: Partial<Record<(TikvCall | PdCall)["method"], RequestKind>> = {
 };
 
 const MAX_TABLES = 4;
-const NAMED_KEYS = 3;
+export const NAMED_KEYS = 3;
 
 interface KeyFields {
   readonly context?: Context;

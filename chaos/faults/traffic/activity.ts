@@ -1,0 +1,38 @@
+/**
+ * When the program's requests last succeeded or failed, which tells a slow program from a hung one.
+ */
+import type { KvPair } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { isSuccess, type Outcome } from "../../relay/exchange.ts";
+import { isRead, isWrite, type Target } from "./targets.ts";
+
+/** For how long each has not happened. Infinite if it never has. */
+export interface Silence {
+  readonly writeMs: number;
+  readonly readMs: number;
+  readonly failureMs: number;
+}
+
+export class Activity {
+  #writeMs = -Infinity;
+  #readMs = -Infinity;
+  #failureMs = -Infinity;
+
+  note(target: Target, outcome: Outcome, nowMs: number): void {
+    if (!isSuccess(outcome) || hasMetLock(outcome)) this.#failureMs = nowMs;
+    else if (isWrite(target)) this.#writeMs = nowMs;
+    else if (isRead(target) || target.exchange.call.method === "Coprocessor") this.#readMs = nowMs;
+  }
+
+  silenceAt(nowMs: number): Silence {
+    return {
+      writeMs: nowMs - this.#writeMs,
+      readMs: nowMs - this.#readMs,
+      failureMs: nowMs - this.#failureMs,
+    };
+  }
+}
+
+function hasMetLock(outcome: Outcome): boolean {
+  const { pairs = [] } = (outcome.ok ? outcome.response : {}) as { pairs?: readonly KvPair[] };
+  return pairs.some(({ error }) => error !== undefined);
+}
