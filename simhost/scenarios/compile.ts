@@ -15,6 +15,7 @@ import {
 import { readFaults } from "../../sim/frontends/custom/read-faults.ts";
 import type { Scenario } from "../../sim/runs/scenario.ts";
 import { Guard } from "../simulation/guard.ts";
+import { Review } from "../simulation/report/review.ts";
 import type { Plugins } from "../../sim/kernel/machines/plugins.ts";
 import { validatePlugin } from "../../runtime/plugins/validate.ts";
 import { USER_KNOBS } from "../../sim/runs/knobs.ts";
@@ -124,7 +125,10 @@ function readWorkload(
   return {
     clients,
     workload: NO_WORKLOAD,
-    driver: () => new ProgramDriver(program, new Guard(ambient)),
+    driver: () => {
+      const guard = new Guard(ambient);
+      return new ProgramDriver(program, guard, new Review(guard, undefined));
+    },
   };
 }
 

@@ -104,6 +104,40 @@ test("an invariant with an interval fails while the workload runs", async () => 
   assert.ok(virtualUs < 10e6);
 });
 
+test("a failure is explained by reads, values, source lines and their cycle", async () => {
+  const timeline = recorderOf();
+  const { violation } = await run(
+    {
+      workload: {
+        clients: 2,
+        setup: ({ txn }) =>
+          txn.transaction((t) => t.put("client1", "on").then(() => t.put("client2", "on"))),
+        operations: {
+          leave: ({ txn, name, sleep }) =>
+            txn.transaction(
+              async (t) => {
+                if (!(await t.get("client1")) || !(await t.get("client2"))) return;
+                await sleep(1000);
+                await t.delete(name);
+              },
+              { isolation: "snapshot" },
+            ),
+        },
+      },
+      invariants: {
+        async "one stays"({ txn }) {
+          assert.ok((await txn.get("client1")) ?? (await txn.get("client2")));
+        },
+      },
+    },
+    { timeline },
+  );
+  assert.match(violation?.detail ?? "", /Possible cause.*write skew/);
+  assert.match(violation?.detail ?? "", /get client2 = on \(from T\d+\)/);
+  assert.match(violation?.detail ?? "", /began at .* in leave \(.*scenario\.test\.[jt]s:\d+\)/);
+  assert.is(timeline.operations.at(-1)?.end, "threw");
+});
+
 test("an operation that throws, hangs or uses the real world fails the run", async () => {
   const cases: readonly (readonly [() => unknown, RegExp])[] = [
     [() => Promise.reject(new Error("oops")), /operation bad threw: oops/],

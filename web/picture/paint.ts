@@ -216,7 +216,7 @@ function paintBars({ context, pen, scene, view, layout }: Painting): void {
       context.fillRect(x, y, width, 1);
       context.fillRect(x, y + height - 1, width, 1);
       context.fillRect(x, y, 1.5, height);
-      if (bar.end !== "lost" && bar.end !== "open") {
+      if (bar.end !== "lost" && bar.end !== "open" && bar.end !== "outcome unknown") {
         context.fillRect(x + width - 1.5, y, 1.5, height);
       }
     }

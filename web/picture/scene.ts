@@ -2,6 +2,7 @@
 import {
   CALL_ENDS,
   type CallEnd,
+  OPERATION_ENDS,
   type Timeline,
   isDown,
   type MemberRole,
@@ -40,7 +41,7 @@ export interface Bar extends Span {
   readonly kind: "call" | "operation";
   /** The row in the timeline's columns. */
   readonly row: number;
-  readonly end: CallEnd;
+  readonly end: CallEnd | (typeof OPERATION_ENDS)[number];
   readonly text: string;
   /** Whether it is an operation that the violation is about. */
   readonly isAbout: boolean;
@@ -290,8 +291,7 @@ function barsOf(timeline: Timeline): Bar[] {
   const until = operationEnds(timeline);
   const batches = new Map<string, Bar>();
   operations.beginUs.forEach((beginUs, row) => {
-    const outcome: CallEnd =
-      (["answered", "refused", "lost"] as const)[operations.end[row] as number] ?? "open";
+    const outcome = OPERATION_ENDS[operations.end[row] as number] ?? "open";
     const node = operations.client[row] as number;
     const text = words[operations.text[row] as number] ?? "";
     // Simultaneous requests of a client share one bar.

@@ -52,6 +52,13 @@ export interface DeterminismGuard extends Watch {
   end(): void;
 }
 
+/** The host's record of what the clients have read and written. */
+export interface Explainer {
+  start(world: World): void;
+  /** What led to `problem`, which the node `checker` has found. */
+  explain(problem: string, checker: string): string;
+}
+
 /** A call of user code that has not returned. `span` is its bar in the timeline. */
 interface ActiveCall {
   readonly process: SimulatedProcess;
@@ -71,14 +78,16 @@ export class ProgramDriver implements WorkloadDriver {
   readonly nodes: number;
   readonly #program: Program;
   readonly #guard: DeterminismGuard;
+  readonly #explainer: Explainer;
   readonly #active = new Set<ActiveCall>();
   #run: { readonly world: World; readonly checker: SimulatedProcess } | undefined;
   #state: unknown;
 
-  constructor(program: Program, guard: DeterminismGuard) {
+  constructor(program: Program, guard: DeterminismGuard, explainer: Explainer) {
     this.nodes = program.clients + 1;
     this.#program = program;
     this.#guard = guard;
+    this.#explainer = explainer;
   }
 
   get #world(): World {
@@ -87,6 +96,7 @@ export class ProgramDriver implements WorkloadDriver {
   }
 
   async start(world: World): Promise<void> {
+    this.#explainer.start(world);
     const guest: Guest = { clock: clockOf(0, 0, 0), restarts: false, crash: undefined };
     const checker = processOf(world, { name: CHECKER, place: 0 }, 1, guest);
     this.#run = { world, checker };
@@ -113,7 +123,7 @@ export class ProgramDriver implements WorkloadDriver {
     await pollUntil(world, () => this.#active.size === 0, POLL_US, withinMs * 1000);
     for (const { span } of this.#active) {
       const text = `${span.text} has not returned ${withinMs / 1000} s after the cluster recovered`;
-      violated(world, "workload", text, { nodes: [span.client] });
+      this.#report("workload", span.client, text);
     }
     for (const invariant of this.#program.invariants) {
       await this.#complete(`invariant ${invariant.name}`, () =>
@@ -245,7 +255,7 @@ export class ProgramDriver implements WorkloadDriver {
       this.#end(call, "answered");
       return { ok: true, value };
     } catch (error) {
-      this.#end(call, outcomeOf(error));
+      this.#end(call, isExpected(error) ? outcomeOf(error) : "threw");
       return { ok: false, error };
     }
   }
@@ -261,8 +271,13 @@ export class ProgramDriver implements WorkloadDriver {
     const frames = stack
       .split("\n")
       .filter((line) => /^\s+at /.test(line) && !OWN_FRAME.test(line));
-    const detail = frames.join("\n") || undefined;
-    violated(this.#world, check, `${what}: ${message.trim()}`, { nodes: [node] }, detail);
+    this.#report(check, node, `${what}: ${message.trim()}`, frames.join("\n"));
+  }
+
+  #report(check: "workload" | "invariant", node: string, text: string, stack: string = ""): void {
+    if (this.#world.checks.violation !== undefined) return;
+    const parts = [stack, this.#explainer.explain(text, node)].filter((part) => part !== "");
+    violated(this.#world, check, text, { nodes: [node] }, parts.join("\n\n") || undefined);
   }
 }
 

@@ -15,6 +15,7 @@ import {
   type TimelineViolation,
   isDown,
   type OperationColumns,
+  OPERATION_ENDS,
   STATUSES,
 } from "./timeline.ts";
 import { type Recorder, wordOf } from "./recorder.ts";
@@ -144,7 +145,9 @@ export function operationsOf(
     lastsUs: all.map(({ beginUs, endUs }) => (endUs === Infinity ? -1 : endUs - beginUs)),
     client: all.map(({ client }) => names.indexOf(client)),
     text: all.map(({ text }) => word(text)),
-    end: all.map(({ end }) => (end === "refused" ? 1 : end === "answered" ? 0 : 2)),
+    end: all.map(({ end }) =>
+      OPERATION_ENDS.indexOf(end === "open" || end === "unknown" ? "outcome unknown" : end),
+    ),
   };
 }
 

@@ -82,6 +82,9 @@ export interface CallColumns {
   readonly note: readonly number[];
 }
 
+/** `refused` means certainly not carried out. A user's operation `threw` an error of its own. */
+export const OPERATION_ENDS = ["answered", "refused", "outcome unknown", "threw"] as const;
+
 /** Client operations. One may take several calls. */
 export interface OperationColumns {
   readonly beginUs: readonly number[];
@@ -91,7 +94,7 @@ export interface OperationColumns {
   readonly client: readonly number[];
   /** Operation, key and result, as an index into `words`. */
   readonly text: readonly number[];
-  /** 0 answered, 1 certainly not carried out, 2 not known. */
+  /** An index into `OPERATION_ENDS`. */
   readonly end: readonly number[];
 }
 

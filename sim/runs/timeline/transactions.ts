@@ -170,5 +170,5 @@ export interface NotedOperation {
   readonly beginUs: number;
   readonly endUs: number;
   readonly text: string;
-  readonly end: "open" | "answered" | "refused" | "unknown";
+  readonly end: "open" | "answered" | "refused" | "unknown" | "threw";
 }

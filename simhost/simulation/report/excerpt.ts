@@ -22,7 +22,8 @@ const REPLACED = 2.5;
 /** Room is not filled with entries that weigh less than this part of one that did not fit. */
 const FILLER = 0.5;
 
-const FAULT = /^ *\S+ +(?:fault (?:.*?\b(process \d+))?|client +(process \d+) is killed$)/;
+const FAULT =
+  /^ *\S+ +(?:fault (?:.*?\b(process \d+|client\d+))?|client +(process \d+) is killed$)/;
 const OWN_LINE = /^ *\S+ +(?:client|check) /;
 const ROUTINE = /process \d+(?: is connected again| resumes|: its .* goes on)$|no answer from /;
 /** PD logs this whenever the simulator skips idle time. A fault of a clock has its own line. */
@@ -30,13 +31,17 @@ const SKIPPED_TIME = /^ *\S+ +node +pd \d+: timestamps have followed /;
 
 const timeOf = ({ line }: Entry): string => /\S+/.exec(line)![0];
 
-/** The entries that the message has `named`, and the weightiest others that fit in `room` lines. */
+/**
+ * The entries that the message has `named`, and the weightiest others that fit in `room` lines.
+ * `source` names the place that has the rest.
+ */
 export function excerptOf(
   whole: readonly Entry[],
   named: ReadonlySet<Activity>,
   versions: Versions,
   concern: Concern,
   room: number,
+  source: string,
 ): string {
   const isNamed = ({ activity }: Entry): boolean => activity !== undefined && named.has(activity);
   const repeats = repeatsOf(whole, isNamed);
@@ -71,8 +76,7 @@ export function excerptOf(
     }
   }
   const omitted = entries.length - chosen.size;
-  const rest =
-    omitted === 0 ? [] : [`(the error's \`story\` has ${counted(omitted, "more event")})`];
+  const rest = omitted === 0 ? [] : [`(${source} has ${counted(omitted, "more event")})`];
   return [...entries.flatMap((entry) => chosen.get(entry) ?? []), ...rest].join("\n");
 }
 

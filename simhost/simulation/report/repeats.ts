@@ -9,7 +9,7 @@ const textOf = ({ line }: Entry): string => line.replace(/^ *\S+/, "");
 
 /** The process of an activity or of an unanswered call. */
 export const processOf = ({ line, activity }: Entry): string | undefined =>
-  activity?.process ?? /(process \d+): no answer from /.exec(line)?.[1];
+  activity?.process ?? /(process \d+|client\d+|checker): no answer from /.exec(line)?.[1];
 
 /**
  * Maps each entry to its repetitions. Until its next write, a process repeats an unanswered call,

@@ -5,6 +5,7 @@ import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import type { Line } from "../../../sim/base/trace/trace.ts";
 import { transactionAuthors } from "../../../sim/checkers/authors.ts";
+import type { Explainer } from "../../../sim/frontends/custom/driver.ts";
 import type { Finding, Reviewer } from "../../../sim/frontends/simulation/ending.ts";
 import { COMMIT_ARCHIVED } from "../../../sim/checkers/version-archive.ts";
 import type { Moment } from "../../../sim/frontends/simulation/picture.ts";
@@ -45,7 +46,7 @@ export interface Report {
   readonly story: () => readonly string[];
 }
 
-export class Review implements Reviewer {
+export class Review implements Reviewer, Explainer {
   readonly #guard: Guard;
   readonly #invariant: ((snapshot: Snapshot) => unknown) | undefined;
   #recording!: Recording;
@@ -117,7 +118,22 @@ export class Review implements Reviewer {
     return this.#broken && { problem: `the invariant does not hold: ${messageOf(cause)}`, cause };
   }
 
+  /** For a scenario file. Its command prints the log itself, so a run without calls needs none. */
+  explain(problem: string, checker: string): string {
+    const { world, activities } = this.#recording;
+    if (activities.length === 0) return "";
+    return this.#report(world.trace.lines, problem, checker, "the whole run").text;
+  }
+
   report(lines: readonly Line[], problem: string): Report {
+    const checker = lines
+      .flatMap(({ text }) => /^(process \d+) ends with an error$/.exec(text)?.[1] ?? [])
+      .at(-1);
+    return this.#report(lines, problem, checker ?? "process 1", "the error's `story`");
+  }
+
+  /** `source` names the place that has the events which the excerpt leaves out. */
+  #report(lines: readonly Line[], problem: string, checker: string, source: string): Report {
     const { world } = this.#recording;
     const activities = this.#recording.activities.filter(({ steps }) => steps.length > 0);
     const versions = new Versions(world, activities);
@@ -130,12 +146,9 @@ export class Review implements Reviewer {
     );
     const entries = last < 0 ? whole : whole.slice(0, last + 1);
     const shown = entries.flatMap(({ activity }) => activity ?? []);
-    const checker = lines
-      .flatMap(({ text }) => /^(process \d+) ends with an error$/.exec(text)?.[1] ?? [])
-      .at(-1);
     const checked = this.#broken
       ? [keysOf(this.#broken.reads), culprits.flatMap(keysOf), culprits.flatMap(writtenBy)]
-      : lastReadsOf(checker ?? "process 1", shown);
+      : lastReadsOf(checker, shown);
     const concern = new Concern(problem, shown, checked);
     const distinct = [...repeatsOf(entries, () => false).keys()].flatMap(
       ({ activity }) => activity ?? [],
@@ -159,7 +172,7 @@ export class Review implements Reviewer {
       missed?.text,
     ].filter((part) => part !== undefined);
     const room = Math.max(MIN_LOG, ROOM - [...parts, ""].join("\n\n").split("\n").length);
-    parts.push(excerptOf(entries, named, versions, concern, room));
+    parts.push(excerptOf(entries, named, versions, concern, room, source));
     let story: readonly string[] | undefined;
     return {
       text: parts.join("\n\n"),
