@@ -96,7 +96,7 @@ export const PATHS: Readonly<Record<Group, readonly string[]>> = {
     "store/",
   ],
   cluster: ["cluster/", "systems/uses"],
-  browser: ["web/dashboard", "web/live", "web/picture"],
+  browser: ["web/dashboard", "web/live", "web/live-work", "web/picture"],
   tidb: ["tidb/"],
 };
 

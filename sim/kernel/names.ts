@@ -11,3 +11,15 @@ export function nameOf(
 ): string {
   return servers[node]?.name ?? clients[node - servers.length]?.name ?? AUDITOR;
 }
+
+/**
+ * The engine names a store by the id that PD gave it, and the simulator by its machine. So `store
+ * 4` becomes `store 2 (id 4)`, which a second call leaves as it is.
+ */
+export const withStoreNames = (world: World, text: string): string =>
+  text
+    .replaceAll(/\bstore (\d+)\b(?! \(id )/g, (_, id: string) => {
+      const store = world.stores.find((one) => String(one.id) === id);
+      return `${store?.name ?? "a store"} (id ${id})`;
+    })
+    .replaceAll(/\bstores (?=\d+, \d)/g, "the stores with the ids ");

@@ -19,6 +19,7 @@ const livePage = (): string =>
     script: bundled("live.js"),
     hint: "This page runs a simulated cluster and needs JavaScript.",
     held: [
+      { id: "address", text: "" },
       { id: "worker", text: bundled("live-worker.js") },
       {
         id: "scenarios",

@@ -2,7 +2,7 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import type { UserAction } from "../../sim/frontends/live/user-action.ts";
-import { readClock } from "../../sim/clock/clock.ts";
+import { readClock, wallErrorUs } from "../../sim/clock/clock.ts";
 import { cutOut, develop } from "../../sim/runs/timeline/assemble.ts";
 import { FIRST_PLAN, type Play, playUntil } from "../../sim/frontends/live/play.ts";
 import {
@@ -186,10 +186,22 @@ test("each user action has its effect, and healing undoes all of them", async ()
   await act(one, { type: "heal" });
   await run(one, 6_000_000);
   assert.is(clock.frozenWallUs, undefined);
+  assert.is(wallErrorUs(clock, world.timeUs), 0);
   assert.ok(world.servers.every(({ status }) => status === "up"));
   assert.is(clock.driftMillionths, 0);
   assert.is.not(isCut(world.network, 0, 1), true);
   assert.is(world.checks.violation, undefined);
+});
+
+test("the log names a store as its lane does", async () => {
+  const one = start();
+  await run(one, 2_000_000);
+  const { id } = one.world.stores[2]!;
+  await act(one, { type: "crash", machine: "store 3", power: false });
+  await run(one, 9_000_000);
+  const lines = one.world.trace.lines.filter(({ text }) => text.includes("subject=store"));
+  assert.ok(lines.length > 0 && id !== 3);
+  for (const { text } of lines) assert.match(text, `subject=store 3 (id ${id})`);
 });
 
 test("a deed that is invalid at its moment does nothing", async () => {

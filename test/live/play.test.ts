@@ -9,19 +9,25 @@ const test = suite("plays");
 
 const own = <T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> =>
   fc.record(model, { noNullPrototype: true });
-const name = fc.constantFrom("store 1", "pd 1", "client1", "ünï");
+const server = fc.constantFrom("store 1", "store 3", "pd 1");
+const name = fc.oneof(server, fc.constantFrom("client2", "console"));
 const links = fc.array(fc.tuple(name, name), { minLength: 1, maxLength: 3 });
 const mode = fc.constantFrom("raw" as const, "transactional" as const);
 const userAction: fc.Arbitrary<UserAction> = fc.oneof(
-  own({ type: fc.constant("crash" as const), machine: name, power: fc.boolean() }),
-  own({ type: fc.constant("start" as const), machine: name }),
+  own({ type: fc.constant("crash" as const), machine: server, power: fc.boolean() }),
+  own({ type: fc.constant("start" as const), machine: server }),
   own({ type: fc.constant("cut" as const), links }),
   own({
     type: fc.constant("clock_drift" as const),
-    machine: name,
+    machine: server,
     millionths: fc.integer({ min: -900_000, max: 15_000_000 }),
   }),
-  own({ type: fc.constant("put" as const), mode, key: name, value: fc.string() }),
+  own({
+    type: fc.constant("put" as const),
+    mode,
+    key: fc.constantFrom("a", "ünï"),
+    value: fc.string(),
+  }),
   own({ type: fc.constant("scan" as const), mode, key: fc.string() }),
   fc.constant({ type: "heal" as const }),
 );
@@ -55,6 +61,11 @@ test("what is wrong with a play is named", () => {
   assert.is(does({ type: "explode" }), "action 1: unknown action type explode");
   assert.is(does({ type: "crash", machine: "store 1" }), "action 1: crash: power is invalid");
   assert.is(does({ type: "constructor" }), "action 1: unknown action type constructor");
+  assert.is(
+    does({ type: "pause", machine: "store 9" }),
+    'action 1: "store 9" is none of store 1, store 2, store 3, pd 1',
+  );
+  assert.match(does({ type: "cut", links: [["pd 1", "client3"]] }), '"client3" is none of');
   const back = [
     { atUs: 5, after: 1, deed: { type: "heal" } },
     { atUs: 4, after: 2, deed: { type: "heal" } },

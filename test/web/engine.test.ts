@@ -111,10 +111,7 @@ test("a branch that is left while it is played again is kept as a whole", async 
   const { branches } = await settle();
   assert.equal(
     branches.map(({ play, untilUs }) => [play.actions.length, untilUs]),
-    [
-      [1, 9_000_000],
-      [1, 1_500_000],
-    ],
+    [[1, 9_000_000]],
   );
 });
 

@@ -10,21 +10,13 @@ import { runSeed } from "../../sim/run.ts";
 import { traceText } from "../../sim/base/trace/trace.ts";
 import { suite } from "../harness.ts";
 import { until } from "./browser.ts";
+import { addressOf, passes, says, seconds, server, told } from "./live-page.ts";
 import { playedIn } from "./played.ts";
 import { replicasOf } from "../../sim/cluster/replicas.ts";
 
 const test = suite("the live page in Chromium");
 
 const played = playedIn(test);
-
-const server = (name: string): string => `.node[aria-label='${name}']`;
-
-/** Waits until the words about a server contain a text. */
-const says = (page: Page, name: string, text: string): Promise<void> =>
-  until(
-    page,
-    `(document.querySelector("${server(name)}")?.textContent ?? "").includes(${JSON.stringify(text)})`,
-  );
 
 /** Who leads the region, as the page says. */
 async function leader(page: Page): Promise<string> {
@@ -38,16 +30,6 @@ async function leader(page: Page): Promise<string> {
   throw new Error("nobody leads");
 }
 
-const told = (page: Page, text: string): Promise<void> =>
-  until(
-    page,
-    `(document.querySelector(".told li")?.textContent ?? "").includes(${JSON.stringify(text)})`,
-  );
-
-/** Returns the address as the page writes it. */
-const addressOf = (play: string, atUs: number): string =>
-  `at=${atUs}&play=${Buffer.from(play).toString("base64url")}`;
-
 /** The address once it has come to rest. */
 async function address(page: Page): Promise<string> {
   for (let last = ""; ;) {
@@ -57,13 +39,6 @@ async function address(page: Page): Promise<string> {
     last = now;
   }
 }
-
-const seconds = async (page: Page): Promise<number> =>
-  Number.parseFloat((await page.locator("#time").textContent()) ?? "");
-
-/** Waits until the virtual time that the page shows is above `limit` seconds. */
-const passes = (page: Page, limit: number): Promise<void> =>
-  until(page, `Number.parseFloat(document.querySelector("#time").textContent) > ${limit}`);
 
 played(
   "a cluster runs soon after the page is opened, and the page asks nothing of anybody",
@@ -279,9 +254,8 @@ played("what the page says is of the cluster that was built last", async (stage)
     const before = await page.locator("h1").textContent();
     await dialog.getByRole("button", { name: "Build" }).click();
     await until(page, `document.querySelector("h1").textContent !== ${JSON.stringify(before)}`);
-    const fields = new URLSearchParams((await address(page)).slice(1));
-    const play = Buffer.from(fields.get("play") ?? "", "base64url").toString();
-    assert.match(play, `"${name}":${value}`);
+    const play = `new URLSearchParams(location.hash.slice(1)).get("play") ?? ""`;
+    await until(page, `atob(${play}).includes('"${name}":${value}')`);
     return (await page.locator("h1").textContent()) ?? "";
   };
   assert.match(await built("seed", "7"), "3 stores, 1 pd, seed 7");

@@ -1,8 +1,19 @@
-/** The URL fragment: a recording and the viewed time. */
+/**
+ * The address of a moment: a recording and the viewed time. It is the URL's fragment, and the
+ * document holds it too, so that a saved copy opens at that moment.
+ */
 import { type Play, type ReadPlay, readPlay, writePlay } from "../../sim/frontends/live/play.ts";
+import { element } from "../picture/element.ts";
+import type { Live, Now } from "./live.ts";
 
-/** Some programs truncate longer URLs, so larger recordings are shared as text. */
-export const MOST_ADDRESS = 60_000;
+/** Some programs truncate longer URLs. */
+export const SAFE_ADDRESS = 60_000;
+/** Firefox refuses a URL above 1 MiB. */
+const MOST_ADDRESS = 1_000_000;
+/** Safari allows 100 changes of the URL in 30 s. */
+const KEEP_MS = 500;
+/** The id of the element that holds the address. */
+const HELD = "address";
 
 export const addressOf = (play: Play, atUs: number): string =>
   `at=${Math.round(atUs)}&play=${encode(writePlay(play))}`;
@@ -10,6 +21,48 @@ export const addressOf = (play: Play, atUs: number): string =>
 export type ReadAddress =
   | { readonly type: "nothing" }
   | { readonly type: "play"; readonly read: ReadPlay; readonly atUs: number };
+
+/** The address that the page was opened with. */
+export const firstAddress = (): string =>
+  location.hash.slice(1) || (document.getElementById(HELD)?.textContent ?? "");
+
+/** Returns a function to call after each change. It keeps the address at the viewed time. */
+export function addressKeeper(live: Live): (now: Now) => void {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  let latest: Now;
+  let fitted = true;
+  const keep = (): void => {
+    timer = undefined;
+    const address = addressOf(live.play(), latest.atUs);
+    document.getElementById(HELD)!.textContent = address;
+    const fits = address.length <= MOST_ADDRESS;
+    // An address without the later actions would pass for the whole run.
+    history.replaceState(null, "", fits ? `#${address}` : location.href.split("#")[0]);
+    if (fitted && !fits) live.say("The run is too long for an address. Use Save to keep it.", true);
+    fitted = fits;
+  };
+  return (now) => {
+    latest = now;
+    timer ??= setTimeout(keep, KEEP_MS);
+  };
+}
+
+/** Downloads the page as one file that opens at this moment of the run. */
+export function savePage(play: Play, atUs: number): void {
+  const copy = document.documentElement.cloneNode(true) as HTMLElement;
+  copy.querySelector("body")!.replaceChildren(...programOf(copy));
+  copy.querySelector(`#${HELD}`)!.textContent = addressOf(play, atUs);
+  const href = URL.createObjectURL(
+    new Blob(["<!doctype html>\n", copy.outerHTML], { type: "text/html" }),
+  );
+  element("a", { href, download: `rutile-live-${play.cluster.seed}.html` }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+}
+
+/** The elements without which a copy of the page would not run. */
+export const programOf = (page: ParentNode): Element[] => [
+  ...page.querySelectorAll("body > script, body > noscript"),
+];
 
 export function readAddress(address: string): ReadAddress {
   const fields = new URLSearchParams(address);

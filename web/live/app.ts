@@ -1,4 +1,5 @@
 /** The root of the live page: creates and connects its components. */
+import { counted } from "../../sim/base/labels.ts";
 import type { NamedLink } from "../../sim/cluster/targets.ts";
 import type { UserAction } from "../../sim/frontends/live/user-action.ts";
 import { linkName } from "../../sim/frontends/live/active-faults.ts";
@@ -10,7 +11,7 @@ import { clockText } from "../picture/scene.ts";
 import { serverAt } from "../picture/state.ts";
 import { themeButton } from "../picture/theme.ts";
 import { ALL } from "../picture/view.ts";
-import { addressOf, MOST_ADDRESS } from "./address.ts";
+import { addressKeeper, programOf } from "./address.ts";
 import { builder } from "./builder.ts";
 import { consoleWidget } from "./console.ts";
 import { userActionsWidget } from "./user-actions.ts";
@@ -26,7 +27,6 @@ import { SPEEDS, timeWidget } from "./toolbar.ts";
 
 /** Minimum interval between text updates. */
 const WORDS_MS = 120;
-const ADDRESS_MS = 600;
 
 export interface App {
   take(reply: Exclude<Reply, { type: "failed" }>): void;
@@ -57,11 +57,13 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
   const live: Live = {
     deed(userAction) {
       const at = clockText(engine.atUs);
+      const later = engine.play().actions.filter(({ atUs }) => atUs > engine.atUs).length;
       const turnout = engine.deed(userAction);
       if (turnout === "over") {
         say("The run has ended with the violation. Go back to a moment before it to go on.", true);
       } else if (turnout === "begun") {
-        say(`A new branch starts at ${at}. The previous one is listed under Actions.`);
+        const without = later === 0 ? "" : `, without ${counted(later, "later action")}`;
+        say(`A new branch starts at ${at}${without}. The previous one is listed under Actions.`);
         stage.moved();
       }
     },
@@ -228,9 +230,9 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     chooseLane: (which: { readonly by: 1 | -1 } | { readonly nth: number }) => {
       const { choice } = stage.view;
       const now = choice?.type === "moment" ? choice.node : undefined;
-      if ("nth" in which) stage.chooseLane(which.nth - 1);
+      if ("nth" in which) stage.controls.chooseLane(which.nth - 1);
       else
-        stage.chooseLane(
+        stage.controls.chooseLane(
           now === undefined ? (which.by > 0 ? 0 : names.length - 1) : now + which.by,
         );
     },
@@ -248,6 +250,11 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     build: building.open,
   };
   document.addEventListener("keydown", (event) => onLiveKey(handles, event));
+  // A button that keeps the focus after a click would take the next Space for another click.
+  document.addEventListener("click", ({ target, detail }) => {
+    const isButton = target instanceof Element && target.closest("button[type=button]") !== null;
+    if (isButton && detail > 0) stage.surface.canvas.focus();
+  });
   addEventListener("hashchange", () => location.reload());
 
   const title = element("h1", {}, "Rutile, live");
@@ -292,6 +299,7 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     help,
     building.dialog,
     done.dialog,
+    ...programOf(document),
   );
   stage.surface.recolour();
   stage.surface.canvas.focus();
@@ -338,20 +346,4 @@ function userActionOf(
   return status === "down"
     ? { type: "start", machine }
     : { type: "crash", machine, power: how === "power" };
-}
-
-/** Keeps the URL pointing at the viewed time. */
-function addressKeeper(live: Live): (now: Now) => void {
-  let timer: ReturnType<typeof setTimeout> | undefined;
-  let kept = "";
-  return ({ atUs, running, actions, branch }) => {
-    const state = `${running ? "" : atUs} ${branch} ${actions.length}`;
-    if (state === kept) return;
-    kept = state;
-    clearTimeout(timer);
-    timer = setTimeout(() => {
-      const address = addressOf(live.play(), atUs);
-      if (address.length < MOST_ADDRESS) history.replaceState(null, "", `#${address}`);
-    }, ADDRESS_MS);
-  };
 }

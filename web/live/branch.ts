@@ -15,6 +15,7 @@ import {
 } from "../../sim/frontends/live/live-cluster.ts";
 import type { Drain } from "../../sim/kernel/world.ts";
 import { traceText } from "../../sim/base/trace/trace.ts";
+import { LISTED_RESULTS } from "./messages.ts";
 import type { Update, Picture, WorkerRequest } from "./messages.ts";
 
 /** Milliseconds of work between checks for requests. */
@@ -22,8 +23,6 @@ const SLICE_MS = 12;
 const EVENTS_PER_CLOCK_READ = 200;
 /** A simulation that falls further behind the real time does not catch up. */
 const MAX_LAG_MS = 100;
-/** An update carries only the newest results. */
-const MAX_CONSOLE_RESULTS = 40;
 
 export class Branch {
   readonly #number: number;
@@ -119,7 +118,7 @@ export class Branch {
 
   /** Returns the message that brings the page up to date. */
   toUpdate(withPicture: boolean): Update {
-    const { world, cluster, actions, console } = this.#live;
+    const { world, cluster, actions } = this.#live;
     return {
       type: "update",
       branch: this.#number,
@@ -130,15 +129,30 @@ export class Branch {
       running: this.running && !this.#isOver,
       replayUntilUs: this.#replaying ? this.#untilUs : undefined,
       actions,
-      results: console.results.slice(-MAX_CONSOLE_RESULTS),
+      results: this.#results(),
       picture: withPicture ? this.#picture() : undefined,
     };
   }
 
+  get #window(): Window {
+    const { view } = this;
+    const { timeUs } = this.#live.world;
+    return "us" in view ? { beginUs: timeUs - view.us, endUs: timeUs } : view;
+  }
+
+  /** The results that the console lists at any moment of the window. */
+  #results(): Update["results"] {
+    const { results } = this.#live.console;
+    const { beginUs, endUs } = this.#window;
+    const before = results.findLastIndex((one) => one.beginUs < beginUs) + 1;
+    return results
+      .slice(Math.max(0, before - LISTED_RESULTS))
+      .filter((one) => one.beginUs <= endUs);
+  }
+
   #picture(): Picture {
     const { world, timeline } = this.#live;
-    const { view } = this;
-    const window = "us" in view ? { beginUs: world.timeUs - view.us, endUs: world.timeUs } : view;
+    const window = this.#window;
     this.#violation ??= violationIn(world, timeline);
     return {
       timeline: cutOut(world, timeline, "live", window, this.#violation),

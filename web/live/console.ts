@@ -9,9 +9,7 @@ import {
 import { element } from "../picture/element.ts";
 import { clockText, lengthText } from "../picture/scene.ts";
 import type { Live, Now, Widget } from "./live.ts";
-
-/** Answers that are listed. */
-const MOST = 12;
+import { LISTED_RESULTS } from "./messages.ts";
 
 export interface ConsoleWidget extends Widget {
   focus(): void;
@@ -63,7 +61,7 @@ export function consoleWidget(live: Live): ConsoleWidget {
   });
   let shown = "";
   const refresh = ({ results, atUs }: Now): void => {
-    const past = results.filter(({ beginUs }) => beginUs <= atUs).slice(-MOST);
+    const past = results.filter(({ beginUs }) => beginUs <= atUs).slice(-LISTED_RESULTS);
     const rows = past.map((one) => rowOf(one, atUs));
     const text = rows.map((row) => row.join(" ")).join("\n");
     if (text === shown) return;

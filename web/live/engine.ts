@@ -3,13 +3,12 @@ import { activeFaultsAt } from "../../sim/frontends/live/active-faults.ts";
 import type { UserAction } from "../../sim/frontends/live/user-action.ts";
 import { FIRST_PLAN, type Play, playUntil } from "../../sim/frontends/live/play.ts";
 import type { Window } from "../../sim/runs/timeline/cut.ts";
+import { branchesAfter } from "./branches.ts";
 import type { Live, Now, Kept } from "./live.ts";
 import type { Update, Picture, WorkerRequest } from "./messages.ts";
 
 /** When a new cluster is first looked at: its leaders are elected by then. */
 export const WARM_US = 1_500_000;
-/** Maximum number of earlier branches. */
-const MOST_KEPT = 20;
 
 export interface Head {
   /** True if the view follows the latest time. */
@@ -118,7 +117,7 @@ export class Engine {
     const update = this.#update;
     const isThere = update?.branch === this.#branch && update.replayUntilUs === undefined;
     if (!isThere) return this.#begun;
-    return { play: { cluster: update.cluster, actions: update.actions }, untilUs: this.edgeUs };
+    return { play: { cluster: update.cluster, actions: update.actions }, untilUs: update.timeUs };
   }
 
   /**
@@ -126,11 +125,13 @@ export class Engine {
    * run has ended there with a violation.
    */
   deed(userAction: UserAction): "done" | "begun" | "over" {
-    const { isFollowing, atUs } = this.head;
     // During a replay the timeline is still that of the previous branch.
     const isThere = this.#update?.branch === this.#branch;
     const isViolated = isThere && this.#picture?.timeline.violation !== undefined;
     if (isViolated && this.atUs >= this.edgeUs) return "over";
+    // The latest moment has no future that a branch would have to keep.
+    if (isThere && !this.head.isFollowing && this.head.atUs >= this.#kept().untilUs) this.toEdge();
+    const { isFollowing, atUs } = this.head;
     if (!isFollowing) this.begin(playUntil(this.play(), atUs), atUs, true);
     this.#wish({ type: "act", deed: userAction });
     return isFollowing ? "done" : "begun";
@@ -140,10 +141,8 @@ export class Engine {
    * Saves the current branch and starts another. Shows `atUs` afterwards if the replay reaches it.
    */
   begin(play: Play, untilUs: number, isRunning: boolean, atUs?: number): void {
-    const left = this.#kept();
-    if (left.play.actions.length > 0) {
-      this.#branches = [left, ...this.#branches].slice(0, MOST_KEPT);
-    }
+    if (this.#branch > 0)
+      this.#branches = branchesAfter(this.#branches, this.#kept(), { play, untilUs });
     this.#begun = { play, untilUs };
     this.#goalUs = atUs;
     this.head.isFollowing = true;

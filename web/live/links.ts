@@ -34,8 +34,8 @@ export function linksWidget(live: Live, names: readonly string[]): Widget {
     const one = button("isolate", `Isolate ${name}`, () => change(links, !isAlone()));
     return { name, one, isAlone };
   });
-  const head = ["from ↓ to →", ...names.map(short), ""].map((text) =>
-    element("th", { scope: "col" }, text),
+  const head = ["from ↓ to →", ...names, ""].map((text, i) =>
+    element("th", { scope: "col" }, i === 0 ? text : element("span", {}, text)),
   );
   const rows = names.map((from, i) =>
     element(
@@ -49,7 +49,11 @@ export function linksWidget(live: Live, names: readonly string[]): Widget {
   const root = element(
     "div",
     {},
-    element("table", { class: "links" }, element("tr", {}, ...head), ...rows),
+    element(
+      "div",
+      { class: "matrix" },
+      element("table", { class: "links" }, element("tr", {}, ...head), ...rows),
+    ),
     element("label", {}, both, "both directions at once"),
   );
   return {
@@ -73,7 +77,3 @@ export function linksWidget(live: Live, names: readonly string[]): Widget {
     },
   };
 }
-
-/** A name as the head of a narrow column. */
-const short = (name: string): string =>
-  name.replace("store ", "s").replace("pd ", "p").replace("client", "c").replace("console", "con");

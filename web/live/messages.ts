@@ -7,6 +7,9 @@ import type { UserAction } from "../../sim/frontends/live/user-action.ts";
 import type { Action, ClusterPlan, Play } from "../../sim/frontends/live/play.ts";
 import type { Recording } from "../../sim/base/trace/trace.ts";
 
+/** The console lists so many answers up to the viewed time. */
+export const LISTED_RESULTS = 40;
+
 /** The messages that the page sends to the worker. */
 export type WorkerRequest =
   /** Replays up to `untilUs`, then pauses or keeps running. */

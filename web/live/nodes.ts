@@ -5,6 +5,7 @@ import { button, element } from "../picture/element.ts";
 import { nameOf } from "../picture/paint.ts";
 import { lengthText } from "../picture/scene.ts";
 import { type Member, serverAt, type ServerState } from "../picture/state.ts";
+import { onCommand } from "./command-menu.ts";
 import { type Live, type Now, type Widget, setText } from "./live.ts";
 
 /** Menu entries: label and action. */
@@ -87,8 +88,8 @@ function cardOf(live: Live, name: string, node: number): Widget {
     root.dataset["status"] = state.status;
     setText(status, STATUS_SIGNS[state.status]);
     const isDown = state.status === "down";
-    const known = state.members.map((one) => memberText(one, !isDown)).join(", ");
-    const text = known === "" ? "no replica" : isDown ? `was ${known}` : known;
+    const known = state.members.map(memberText).join(", ");
+    const text = known === "" ? "no replica" : state.status === "up" ? known : `was ${known}`;
     setText(roles, text);
     if (roles.title !== text) roles.title = text;
     setText(clock, `${state.offsetUs < 0 ? "−" : "+"}${lengthText(Math.abs(state.offsetUs))}`);
@@ -111,8 +112,8 @@ const STATUS_SIGNS = {
   broken: "⚠ broken",
 } as const;
 
-function memberText({ group, role, term, commit, applied, lease }: Member, isUp: boolean): string {
-  const what = role === "leader" && lease && isUp ? "leader, lease" : role.replace("_", "-");
+function memberText({ group, role, term, commit, applied, lease }: Member): string {
+  const what = role === "leader" && lease ? "leader, lease" : role.replace("_", "-");
   const lag = applied < commit ? `, applied ${applied}` : "";
   return `${nameOf(group)} ${what}, t${term}, index ${commit}${lag}`;
 }
@@ -148,12 +149,7 @@ function menuOf(
     head,
     ...rest,
   );
-  root.addEventListener("change", () => {
-    const chosen = choices[Number(root.value)];
-    const isChosen = root.value !== "";
-    root.value = "";
-    if (isChosen && chosen !== undefined) live.deed(chosen[1](name));
-  });
+  onCommand(root, (index) => live.deed(choices[index]![1](name)));
   const say = (text: string): void => {
     setText(head, text);
     root.classList.toggle("troubled", !text.endsWith("…"));

@@ -1,5 +1,5 @@
 /** Entry point of the live page: starts the embedded worker and the UI. */
-import { readAddress } from "./address.ts";
+import { firstAddress, readAddress } from "./address.ts";
 import { type App, appOf } from "./app.ts";
 import { Engine, WARM_US } from "./engine.ts";
 import type { Reply, WorkerRequest } from "./messages.ts";
@@ -36,7 +36,7 @@ function main(): void {
   const source = new Blob([textOf("worker")], { type: "text/javascript" });
   const program = URL.createObjectURL(source);
   const scenarios = JSON.parse(textOf("scenarios")) as string[];
-  const address = readAddress(location.hash.slice(1));
+  const address = readAddress(firstAddress());
   let app: App | undefined;
 
   const hear = (reply: Exclude<Reply, { type: "failed" }>): void => {

@@ -31,8 +31,6 @@ export interface Stage {
   /** Scrolls during playback, keeping the cursor fixed on screen. */
   follow(): void;
   seek(text: string): void;
-  /** Chooses a lane at the viewed time. */
-  chooseLane(node: number): void;
 }
 
 /** Callbacks for changes of the selection and the viewed time. */
@@ -106,6 +104,17 @@ export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
     painting: surface.painting,
     redraw: handled,
     choose,
+    // The viewed time stays, or the next action would start a branch without the later ones.
+    chooseLane(node) {
+      if (node < 0 || node >= scene.timeline.nodes.length) return;
+      view.choice = { type: "moment", node, timeUs: engine.atUs };
+      const { layout } = surface.painting();
+      const [top, high] = [layout.top[node] ?? 0, layout.high[node] ?? 0];
+      const room = layout.height - 90;
+      view.scroll = Math.max(Math.min(view.scroll, top), top + high - room);
+      settle();
+      ears.chosen();
+    },
     jump: (direction) => {
       const all = view.search.trim() === "" ? faultsOf(scene) : matches;
       const next = nextOf(all, view, direction);
@@ -160,16 +169,6 @@ export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
       view.search = text;
       matches = search(scene, text);
       ears.moved();
-    },
-    chooseLane(node) {
-      if (node < 0 || node >= scene.timeline.nodes.length) return;
-      view.choice = { type: "moment", node, timeUs: engine.atUs };
-      const { layout } = surface.painting();
-      const [top, high] = [layout.top[node] ?? 0, layout.high[node] ?? 0];
-      const room = layout.height - 90;
-      view.scroll = Math.max(Math.min(view.scroll, top), top + high - room);
-      settle();
-      ears.chosen();
     },
   };
 }

@@ -3,8 +3,9 @@ import { describeUserAction } from "../../sim/frontends/live/user-action.ts";
 import { readPlay, writePlay } from "../../sim/frontends/live/play.ts";
 import { button, element } from "../picture/element.ts";
 import { clockText } from "../picture/scene.ts";
-import { addressOf } from "./address.ts";
-import type { Live, Now, Widget } from "./live.ts";
+import { addressOf, SAFE_ADDRESS, savePage } from "./address.ts";
+import { onCommand } from "./command-menu.ts";
+import type { Kept, Live, Now, Widget } from "./live.ts";
 
 /** Actions that are listed: the latest. */
 const MOST = 200;
@@ -13,12 +14,7 @@ export function userActionsWidget(live: Live): Widget & { readonly dialog: HTMLE
   const list = element("ul", { class: "deeds" });
   const branches = element("select", { "aria-label": "Earlier branches", hidden: "" });
   let kept: Now["branches"] = [];
-  branches.addEventListener("change", () => {
-    const chosen = kept[Number(branches.value)];
-    if (branches.value !== "" && chosen !== undefined)
-      live.begin(chosen.play, chosen.untilUs, false);
-    branches.value = "";
-  });
+  onCommand(branches, (index) => live.begin(kept[index]!.play, kept[index]!.untilUs, false));
   let atUs = 0;
   const { dialog, open } = sharing(live, () => atUs);
   const root = element(
@@ -29,6 +25,7 @@ export function userActionsWidget(live: Live): Widget & { readonly dialog: HTMLE
       "div",
       { class: "acts" },
       button("Share…", "Share or load a recording", open),
+      button("Save", "Save the page with this run", () => savePage(live.play(), atUs)),
       branches,
     ),
   );
@@ -50,16 +47,16 @@ export function userActionsWidget(live: Live): Widget & { readonly dialog: HTMLE
     branches.hidden = kept.length === 0;
     branches.replaceChildren(
       element("option", { value: "" }, `earlier branches: ${kept.length}`),
-      ...kept.map(({ play: { cluster, actions }, untilUs }, i) =>
-        element(
-          "option",
-          { value: String(i) },
-          `seed ${cluster.seed}, actions: ${actions.length}, until ${clockText(untilUs)}`,
-        ),
-      ),
+      ...kept.map((one, i) => element("option", { value: String(i) }, branchText(one))),
     );
   };
   return { root, refresh, dialog };
+}
+
+function branchText({ play: { cluster, actions }, untilUs }: Kept): string {
+  const last = actions.at(-1);
+  const end = last === undefined ? "" : `, last: ${describeUserAction(last.deed)}`;
+  return `${cluster.stores} stores, seed ${cluster.seed}, until ${clockText(untilUs)}, actions: ${actions.length}${end}`;
 }
 
 function itemsOf({ actions }: Now, live: Live): HTMLElement[] {
@@ -120,9 +117,12 @@ function sharing(live: Live, atUs: () => number): { dialog: HTMLElement; open: (
     ),
   );
   const open = (): void => {
-    problem.textContent = "";
     text.value = JSON.stringify(JSON.parse(writePlay(live.play())), undefined, 1);
     link.value = `${location.href.split("#")[0] ?? ""}#${addressOf(live.play(), atUs())}`;
+    problem.textContent =
+      link.value.length > SAFE_ADDRESS
+        ? "Some programs cut an address of this length. Share the JSON, or save the page."
+        : "";
     dialog.showModal();
     link.select();
   };

@@ -12,6 +12,8 @@ export interface Controls {
   readonly painting: () => Painting;
   redraw(): void;
   choose(choice: Choice | undefined, move: boolean): void;
+  /** Chooses a lane by its name, which stands for no time. */
+  chooseLane(node: number): void;
   /** To the next (1) or previous (-1) match of the search, or fault where nothing is searched. */
   jump(direction: 1 | -1): void;
   toViolation(): void;
@@ -20,11 +22,11 @@ export interface Controls {
   help(): void;
 }
 
-/** What is at a point of the canvas: something, or the lane itself. */
-export const pointed = (stage: Controls, x: number, y: number): Choice | undefined => {
+/** Chooses what is at a point of the canvas: something, or the lane itself. */
+export function chooseAt(stage: Controls, x: number, y: number): void {
   const place = stage.painting();
   const found = find(place, x, y);
   const node = nodeAt(place.layout, stage.view, y);
-  if (found !== undefined || node === undefined) return found;
-  return { type: "moment", node, timeUs: (stage.view.beginUs + stage.view.endUs) / 2 };
-};
+  if (found !== undefined || node === undefined) stage.choose(found, false);
+  else stage.chooseLane(node);
+}

@@ -159,7 +159,7 @@ function membersTable(members: readonly Member[], status: Status): Node[] {
       return element("tr", {}, ...cells.map((cell) => element("td", {}, cell)));
     }),
   );
-  return isDown(status)
-    ? [element("p", { class: "soft" }, "before it went down:"), table]
-    : [table];
+  if (status === "up") return [table];
+  const when = isDown(status) ? "before it went down:" : "before it was paused:";
+  return [element("p", { class: "soft" }, when), table];
 }

@@ -100,7 +100,7 @@ export function search(scene: Scene, text: string): Match[] {
   const isWanted = (one: string): boolean => wanted.every((word) => word.test(one));
   const name = (node: number | undefined): string => timeline.nodes[node ?? -1]?.name ?? "";
   timeline.faults.forEach((fault, index) => {
-    if (isWanted(`${fault.type} ${fault.text}`)) {
+    if (isWanted(`fault ${fault.type} ${fault.text}`)) {
       matches.push({ timeUs: fault.timeUs, text: fault.text, choice: { type: "fault", index } });
     }
   });

@@ -3,7 +3,7 @@
  * anywhere.
  */
 import { FOOT_HEIGHT, LABEL_WIDTH, xTime } from "./lanes.ts";
-import { type Controls, pointed } from "./controls.ts";
+import { chooseAt, type Controls } from "./controls.ts";
 import { show, zoom } from "./view.ts";
 
 /** Less movement than this is a click. */
@@ -77,7 +77,7 @@ export function listen(stage: Controls, hover: (x: number, y: number) => void): 
     stage.redraw();
   });
   canvas.addEventListener("pointerup", ({ pointerId, offsetX: x, offsetY: y }) => {
-    if (held.delete(pointerId) && doing === "click") stage.choose(pointed(stage, x, y), false);
+    if (held.delete(pointerId) && doing === "click") chooseAt(stage, x, y);
   });
   canvas.addEventListener("pointercancel", ({ pointerId }) => held.delete(pointerId));
   canvas.addEventListener("pointerleave", () => hover(-1, -1));

@@ -96,6 +96,8 @@ export function startPage(timeline: Timeline): void {
     painting: surface.painting,
     redraw,
     choose,
+    chooseLane: (node) =>
+      choose({ type: "moment", node, timeUs: (view.beginUs + view.endUs) / 2 }, false),
     jump,
     toViolation,
     toSearch: () => field.focus(),

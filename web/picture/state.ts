@@ -21,7 +21,7 @@ export interface ServerState {
   readonly status: Status;
   /** How far its wall clock is ahead; negative where it is behind. */
   readonly offsetUs: number;
-  /** By group; of a process that has ended, as they were at its end. */
+  /** By group; of a process that is paused or has ended, as they were then. */
   readonly members: readonly Member[];
 }
 
@@ -44,7 +44,8 @@ export function serverAt(timeline: Timeline, node: number, timeUs: number): Serv
       term: states.term[row] as number,
       commit: states.commit[row] as number,
       applied: states.applied[row] as number,
-      lease: states.lease[row] === 1,
+      // A lease runs out while its holder stands still.
+      lease: status === "up" && states.lease[row] === 1,
     });
   }
   const present = [...members.values()].filter(({ role }) => role !== "gone");

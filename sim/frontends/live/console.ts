@@ -12,11 +12,10 @@ import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { readUtf8 } from "../../../engine/protocol/utf8.ts";
 import type { World } from "../../kernel/world.ts";
 import { join } from "../../workloads/async-client.ts";
-import { describeUserAction, type Mode, type Operation } from "./user-action.ts";
+import { nameStoresIn } from "../simulation/store-names.ts";
+import { CONSOLE_NAME, describeUserAction, type Mode, type Operation } from "./user-action.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
 import { activeRecorder } from "../../runs/timeline/recorder.ts";
-
-export const CONSOLE_NAME = "console";
 
 /** Pairs that a scan gives at most. */
 export const MOST_PAIRS = 20;
@@ -70,6 +69,7 @@ export function begin(world: World, console: Console, operation: Operation): voi
   void carriedOut(console, operation).then(
     (text) => settled("answered", text),
     (error: unknown) => {
+      nameStoresIn(world, error);
       const reason = error instanceof ClientError ? error.reason : "refused";
       const isOpen = reason === "undetermined" || (reason === "timeout" && isWrite(operation));
       settled(
@@ -115,7 +115,7 @@ const range = (
 ): { readonly start: string; readonly end: BytesLike; readonly limit: number } => ({
   start: key,
   end: keyToBytes(prefixEnd(keyOf(key))),
-  limit: MOST_PAIRS,
+  limit: MOST_PAIRS + 1,
 });
 
 const text = (bytes: Uint8Array): string =>
@@ -132,5 +132,6 @@ async function pairsText(
   for await (const { key, value } of pairs) {
     found.push(`${text(key).slice(PREFIXES[mode].length)} = ${text(value)}`);
   }
+  if (found.length > MOST_PAIRS) found[MOST_PAIRS] = `… (only the first ${MOST_PAIRS} keys)`;
   return found.length === 0 ? "nothing" : found.join(", ");
 }

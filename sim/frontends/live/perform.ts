@@ -1,6 +1,6 @@
 /** Does to the world what an action says, by the same functions as the fault injector's. */
 import { unreachable } from "../../../engine/base/assert.ts";
-import { freezeWall, setDrift, stepWall, thawWall } from "../../clock/clock.ts";
+import { correctWall, freezeWall, setDrift, stepWall, thawWall } from "../../clock/clock.ts";
 import { HEALTHY_DISK } from "../../disk/model.ts";
 import { linksCalled, machineCalled } from "../../cluster/targets.ts";
 import { isAlive } from "../../kernel/inbox.ts";
@@ -97,7 +97,7 @@ function healAll(world: World): void {
   healNetwork(world.network, world.network.profile);
   for (const machine of world.servers) {
     mendDisk(machine);
-    thawWall(machine.clock, world.timeUs, false);
+    correctWall(machine.clock, world.timeUs);
     setDrift(machine.clock, world.timeUs, 0);
     resume(world, machine);
     if (machine.status === "down") startLater(world, machine, 0);

@@ -4,7 +4,7 @@
  */
 import { isRecord, isWhole } from "../../base/plain-data.ts";
 import { NETWORKS } from "../../runs/knobs.ts";
-import type { UserAction } from "./user-action.ts";
+import { CONSOLE_NAME, type UserAction } from "./user-action.ts";
 import { readUserAction } from "./read-user-action.ts";
 
 /** Raised where old plays would go another way or say something else. */
@@ -89,6 +89,8 @@ export function readPlay(text: string): ReadPlay {
   for (const [i, one] of (actions as unknown[]).entries()) {
     const action = readAction(one, read.at(-1));
     if (typeof action === "string") return wrong(`action ${i + 1}: ${action}`);
+    const unknown = unknownNode(plan, action.deed);
+    if (unknown !== undefined) return wrong(`action ${i + 1}: ${unknown}`);
     read.push(action);
   }
   return { ok: true, play: { cluster: plan, actions: read } };
@@ -115,6 +117,22 @@ function readAction(value: unknown, last: Action | undefined): Action | string {
   if (!isWhole(after) || after < (last?.after ?? 0)) return "after must be a non-decreasing count";
   const userAction = readUserAction(said);
   return typeof userAction === "string" ? userAction : { atUs, after, deed: userAction };
+}
+
+const numbered = (prefix: string, count: number): string[] =>
+  Array.from({ length: count }, (_, i) => `${prefix}${i + 1}`);
+
+/** What is wrong if the action names a node that the cluster lacks. */
+function unknownNode(
+  { stores, members, clients }: ClusterPlan,
+  deed: UserAction,
+): string | undefined {
+  const servers = [...numbered("store ", stores), ...numbered("pd ", members)];
+  const nodes =
+    "links" in deed ? [...servers, ...numbered("client", clients), CONSOLE_NAME] : servers;
+  const named = "links" in deed ? deed.links.flat() : "machine" in deed ? [deed.machine] : [];
+  const unknown = named.find((name) => !nodes.includes(name));
+  return unknown && `${JSON.stringify(unknown)} is none of ${nodes.join(", ")}`;
 }
 
 const wrong = (problem: string): ReadPlay => ({ ok: false, problem });

@@ -2,6 +2,8 @@
 import { unreachable } from "../../../engine/base/assert.ts";
 import type { NamedLink } from "../../cluster/targets.ts";
 
+export const CONSOLE_NAME = "console";
+
 /** Raw keys are linearizable one by one; transactions see one instant of all of theirs. */
 export type Mode = "raw" | "transactional";
 

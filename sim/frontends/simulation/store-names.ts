@@ -4,14 +4,8 @@
  */
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { Observer } from "../../../engine/client/ports.ts";
+import { withStoreNames } from "../../kernel/names.ts";
 import type { World } from "../../kernel/world.ts";
-
-/** `store 4` becomes `store 2 (id 4)`, which a second call leaves as it is. */
-export const withStoreNames = (world: World, text: string): string =>
-  text.replaceAll(/\bstore (\d+)\b(?! \(id )/g, (_, id: string) => {
-    const store = world.stores.find((one) => String(one.id) === id);
-    return `${store?.name ?? "a store"} (id ${id})`;
-  });
 
 /** Only these errors name stores. Others may quote a key that merely looks like such a name. */
 export const namesStores = (reason: string): boolean =>

@@ -8,7 +8,8 @@ import type { TransactionFacts } from "../../../engine/client/ports.ts";
 import { type EventType, eventType, type PerRun, perRun } from "../../kernel/run-state.ts";
 import type { World } from "../../kernel/world.ts";
 import { clientKeyText } from "../../base/trace/key-text.ts";
-import { namesStores, withStoreNames } from "./store-names.ts";
+import { withStoreNames } from "../../kernel/names.ts";
+import { namesStores } from "./store-names.ts";
 import { type Line, narrateNow } from "../../base/trace/trace.ts";
 import { transactionAuthors } from "../../checkers/authors.ts";
 

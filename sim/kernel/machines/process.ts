@@ -10,7 +10,7 @@ import type { Crash } from "../../disk/disk.ts";
 import { drawsOf } from "../../base/decisions/decisions.ts";
 import { onBeginning, onEnding } from "../../disk/randomness.ts";
 import { schedule } from "../event-queue.ts";
-import { nameOf } from "../names.ts";
+import { nameOf, withStoreNames } from "../names.ts";
 import { below, chance } from "../../base/random.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
 import { sendAnswer } from "../transport.ts";
@@ -204,7 +204,7 @@ export function resume(world: World, machine: Machine): void {
 
 /** The engine asks for the process to end; an operator starts it again a little later. */
 export function stopped(world: World, machine: Machine, reason: string): void {
-  narrateNow(world, "node", `${machine.name} stops: ${reason}`);
+  narrateNow(world, "node", `${machine.name} stops: ${withStoreNames(world, reason)}`);
   crash(world, machine, "process");
   const random = drawsOf(world.decisions, `operator/${machine.name}/${machine.starts}`);
   startLater(world, machine, 500_000 + below(random, 1_500_000));
@@ -216,7 +216,7 @@ export function logged(world: World, machine: Machine, effect: LogEffect): void 
   const fields = Object.entries(effect.fields).map(([name, value]) =>
     name === "store" ? storeField(world, value) : `${name}=${value}`,
   );
-  const text = `${machine.name}: ${[effect.message, ...fields].join(" ")}`;
+  const text = `${machine.name}: ${withStoreNames(world, [effect.message, ...fields].join(" "))}`;
   if (isRaftLine(effect)) {
     world.trace.raftLines.push({ timeUs: world.timeUs, topic: "raft", text });
     return;

@@ -28,6 +28,7 @@ import {
   transactionNotes,
   type NotedOperation,
 } from "./transactions.ts";
+import { withStoreNames } from "../../kernel/names.ts";
 import { perRun, on } from "../../kernel/run-state.ts";
 import { EVENT_HANDLED, PACKET_SENT, CALL_ENDED } from "../../kernel/events.ts";
 import { FAULT_INJECTED } from "../../faults/definition.ts";
@@ -159,15 +160,28 @@ function noteCall(timeline: Recorder, timeUs: number, call: Call, group: number)
 }
 
 /** Notes what the caller was told. */
-function noteOutcome(timeline: Recorder, timeUs: number, call: Call, outcome: Outcome): void {
+function noteOutcome(timeline: Recorder, world: World, call: Call, outcome: Outcome): void {
+  const { timeUs } = world;
   noteAnswered(timeline.transactions, timeUs, call, outcome);
   switch (outcome.type) {
     case "reply": {
       const problem = problemOf(outcome.reply.response as Record<string, unknown>);
-      return endCall(timeline, timeUs, call.id, problem === "" ? "answered" : "error", problem);
+      return endCall(
+        timeline,
+        timeUs,
+        call.id,
+        problem === "" ? "answered" : "error",
+        withStoreNames(world, problem),
+      );
     }
     case "refused":
-      return endCall(timeline, timeUs, call.id, "refused", `${outcome.code} ${outcome.message}`);
+      return endCall(
+        timeline,
+        timeUs,
+        call.id,
+        "refused",
+        `${outcome.code} ${withStoreNames(world, outcome.message)}`,
+      );
     default:
       return endCall(timeline, timeUs, call.id, "lost", "");
   }
@@ -334,7 +348,7 @@ export function recordTimeline(world: World, timeline: Recorder): void {
   recording(world).recorder = timeline;
   on(world, EVENT_HANDLED, (_, event) => noteEvent(timeline, world, event));
   on(world, PACKET_SENT, ({ timeUs }, ...sent) => notePacket(timeline, timeUs, ...sent));
-  on(world, CALL_ENDED, ({ timeUs }, ...ended) => noteOutcome(timeline, timeUs, ...ended));
+  on(world, CALL_ENDED, (_, ...ended) => noteOutcome(timeline, world, ...ended));
   on(world, FAULT_INJECTED, ({ timeUs }, type, text, lastsUs) => {
     timeline.faults.push({ type, timeUs, endUs: timeUs + lastsUs, text });
   });
