@@ -63,6 +63,8 @@ export interface TransactionFacts {
   readonly options: { readonly isolation?: string | undefined };
   /** The start timestamp of a retry's locks, under which it commits while it holds them. */
   readonly lockTs: Timestamp | undefined;
+  /** The receiver may set it, to learn of the writes of collections, which skip `put`. */
+  onWrite?: (key: Key, type: "put" | "insert" | "delete", value: Uint8Array | undefined) => void;
 }
 
 /** Connects the user's calls to the host's tools. */

@@ -293,7 +293,7 @@ test("a scan of an index and waiting writes fetch a few MiB of records at a time
         .splice(0)
         .flatMap((one) => (one.method === "KvBatchGet" ? [one.request.keys.length] : []));
     await files.indexes.bySize.count(client);
-    assert.equal(fetched().length, 2, "the sample reads its entries, and one batch of records");
+    assert.equal(fetched().length, 1, "the sample reads one batch of records");
     for await (const _ of files.indexes.bySize.scan(client)) break;
     assert.equal(fetched(), [4]);
     assert.equal(await idsOf(files.indexes.bySize.scan(client)), ids);

@@ -132,7 +132,8 @@ test("concurrent calls and new declarations share one sample", () =>
     const miss = () => declare(prefix).indexes.byCode.get(client, ["none"]);
     await Promise.all(Array.from({ length: 20 }, miss));
     for (let i = 0; i < 5; i++) await miss();
-    assert.is(seen.calls.filter(({ method }) => method === "KvScan").length, 2);
+    const scans = seen.calls.filter(({ method }) => method === "KvScan");
+    assert.is(scans.length, 3, "of the entries, the first records and the last ones");
   }));
 
 test("a marked index answers lookups that find a record, and refuses what could be wrong", () =>

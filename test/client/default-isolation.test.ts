@@ -110,6 +110,16 @@ test("a full record of reads joins neighbours, and leaves the keys between two p
   assert.not(read.has(Key("b/1")));
 });
 
+test("a record of reads keeps many keys apart until it is asked, and then forgets the written ones", () => {
+  const keys = Array.from({ length: 5000 }, (_, i) => Key(`a long prefix/${i}`));
+  const read = new ReadSet(100_000, (key) => key !== keys[2047]);
+  for (const key of keys) read.addKey(key);
+  const listed: Key[] = [];
+  assert.ok(read.hasOnlyKeys((key) => listed.push(key) > 0));
+  assert.equal(listed, keys);
+  assert.equal([read.has(keys[2047]!), read.has(keys[2048]!)], [true, false]);
+});
+
 test("a record of reads that is asked between its additions loses no key", () => {
   const step = fc.record({ at: fc.nat(199), width: fc.nat(3), asks: fc.nat(3) });
   const keyAt = (i: number): Key => Key(String(1000 + i));

@@ -34,7 +34,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     "a put takes a unique value from its owner",
     "writer.ts",
     "if (await this.#hasEntry(change, owner, options))",
-    "if ((await this.#hasEntry(change, owner, options)) && !found)",
+    "if ((await this.#hasEntry(change, owner, options)) && !owner)",
   ),
   bug(
     "IX3",
@@ -108,6 +108,20 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     "changes.ts",
     "const from = old &&",
     "const from = old && codec.versionOf(old.value) < codec.version ? undefined : old &&",
+  ),
+  bug(
+    "IX40",
+    "a pessimistic transaction does not see the unchanged entries of its write",
+    "view.ts",
+    "buffer.copyWithAssumed()",
+    "buffer.copy()",
+  ),
+  bug(
+    "IX41",
+    "a write uses the changes that were planned for another old record",
+    "read-ahead.ts",
+    "plan.old === old) return",
+    "plan.old !== null) return",
   ),
   bug(
     "IX12",

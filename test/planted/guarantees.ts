@@ -128,8 +128,8 @@ export const GUARANTEE_BUGS: readonly PlantedBug[] = [
     "transaction-stories",
     [
       "client/commit/read-set",
-      "this.#keys.push(key);",
-      "if (this.#added.slice(-1).some((last) => covers(last, { start: key, end: keyAfter(key) }))) this.#added.pop();\nthis.#keys.push(key);",
+      "this.#log.push(key);",
+      "if (this.#added.slice(-1).some((last) => covers(last, { start: key, end: keyAfter(key) }))) this.#added.pop();\nthis.#log.push(key);",
     ],
   ),
   bug("GU18", "a starting store skips the newer commits of a memtable", "028", "raft-groups", [

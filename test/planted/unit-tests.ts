@@ -39,6 +39,8 @@ export const GROUPS: readonly Group[] = [
   }),
   unkept("The scenario `collections` makes these calls, but no failing seed is kept.", {
     IX8: ["client/collection-releases", "check counts the writes that bypass"],
+    IX40: ["client/collection-write-costs", "a locked update writes no unchanged entry"],
+    IX41: ["client/collection-calls", "concurrent calls in a transaction give the results"],
     IX12: ["client/collection-releases", "an interrupted build is continued"],
     IX18: ["client/collection-refusals", "an unbuilt unique index refuses puts"],
     IX19: ["client/collection-refusals", "a changed `of` refuses"],

@@ -37,7 +37,9 @@ export class CallQueue<Write> {
   write<T>(names: readonly Key[], write: Write | undefined, work: () => Promise<T>): Promise<T> {
     for (const name of names) this.#writes.set(name, (this.#writes.get(name) ?? 0) + 1);
     if (!this.#isRunning) return this.#run(names, work);
-    return new Promise((resolve) => this.#add(() => resolve(this.#run(names, work)), false, write));
+    return new Promise((resolve, reject) => {
+      this.#add(() => void this.#run(names, work).then(resolve, reject), false, write);
+    });
   }
 
   /**

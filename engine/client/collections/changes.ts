@@ -17,9 +17,17 @@ export interface Replacement {
   readonly old: Pair | undefined;
   /** Undefined if the record is deleted. */
   readonly next: Pair | undefined;
-  /** Also puts the entries that stay the same. */
-  readonly rewritesAll: boolean;
+  /** Whether the caller needs the entries that stay the same. */
+  readonly listsKept: boolean;
 }
+
+export interface Changes {
+  readonly written: readonly EntryChange[];
+  /** The puts that are left out, because their entries stay the same. Empty unless `listsKept`. */
+  readonly kept: readonly EntryChange[];
+}
+
+export const NO_CHANGES: Changes = { written: [], kept: [] };
 
 /**
  * The changes of the entries of `indexes`. An entry occurs at most once. The new entries are those
@@ -30,30 +38,31 @@ export interface Replacement {
 export function changesOf(
   { codec }: Layout,
   indexes: readonly IndexLayout[],
-  { old, next, rewritesAll }: Replacement,
-): readonly EntryChange[] {
+  { old, next, listsKept }: Replacement,
+): Changes {
   assert(old === undefined || next === undefined || old.key === next.key, "a record keeps its key");
-  if (indexes.length === 0) return [];
+  if (indexes.length === 0) return NO_CHANGES;
   const before = old && codec.decode(old.key, old.value);
   const after = next && codec.decode(next.key, next.value);
   // Entries expire with their record. An earlier version may have computed other entries.
   const mayKeep =
-    !rewritesAll &&
     old !== undefined &&
     old.expiresAtMs === next?.expiresAtMs &&
     codec.versionOf(old.value) === codec.versionOf(next.value);
-  const changes: EntryChange[] = [];
+  const written: EntryChange[] = [];
+  const kept: EntryChange[] = [];
   for (const index of indexes) {
     const from = old && index.entriesOfStored(old.key, before);
     const to = next && index.entriesOf(next.key, after);
     for (const entry of from ?? [])
-      if (to?.has(entry) !== true) changes.push({ type: "delete", index, entry, isNew: false });
+      if (to?.has(entry) !== true) written.push({ type: "delete", index, entry, isNew: false });
     for (const entry of to ?? []) {
       const isNew = from?.has(entry) !== true;
-      if (isNew || !mayKeep) changes.push({ type: "put", index, entry, isNew });
+      if (isNew || !mayKeep) written.push({ type: "put", index, entry, isNew });
+      else if (listsKept) kept.push({ type: "put", index, entry, isNew });
     }
   }
-  return changes;
+  return { written, kept };
 }
 
 /** The bytes that a put of `value` stores. With `writeAs`, they have the earlier version. */

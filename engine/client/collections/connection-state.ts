@@ -8,6 +8,7 @@ import type { Cluster } from "../routing/cluster.ts";
 import type { Definition } from "./definition.ts";
 import type { Verdict } from "./function-check.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
+import type { Ends } from "./samples.ts";
 
 const STATE: unique symbol = Symbol("collections");
 /** A program may have a collection for each tenant. Forgetting one costs only a further read. */
@@ -22,6 +23,7 @@ export class ConnectionState {
   readonly recordBytes: Map<Key, number> = new Map();
   /** The running samples of indexes, and their results (`function-check.ts`). */
   readonly samples: SharedLookups<Key, Verdict> = new SharedLookups();
+  readonly sampledEnds: SharedLookups<string, Ends> = new SharedLookups();
   readonly verdictOfSource: Map<Key, Verdict> = new Map();
   readonly verdictOfIndex: WeakMap<IndexLayout, Verdict> = new WeakMap();
 }

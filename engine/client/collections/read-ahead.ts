@@ -1,22 +1,24 @@
 /**
  * Lets the waiting writes of a transaction share their round trips. Before a write runs, this
  * fetches what it and the following ones will read. It decides nothing. Each write still makes its
- * own reads, finds their results here, and asks the stores for whatever is missing.
+ * own reads, finds their results here, and asks the stores for whatever is missing. If it replaces
+ * the record that was expected, it also takes the changes of its entries from here.
  *
  * A program avoids deadlocks by the order of its calls, so a pessimistic transaction must not wait
  * for a key while it holds that of a later write. A batch therefore passes no other call, and takes
  * the locks of all its records and entries without waiting, or none.
  */
-import type { Key } from "../../base/bytes.ts";
+import { equalBytes, type Key } from "../../base/bytes.ts";
 import { isAbsent } from "../arguments.ts";
 import type { Pair } from "../bytes.ts";
 import { TIMEOUT_MS } from "../calls/backoff.ts";
 import { ClientError } from "../errors.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import { TARGET_BYTES } from "../routing/reply-size.ts";
+import { exactExpiryIn } from "../txn/internal-options.ts";
 import type { TransactionInternals } from "../txn/internals.ts";
 import { MAX_STEP_KEYS } from "../writes/lock-batches.ts";
-import type { EntryChange } from "./changes.ts";
+import { type Changes, type EntryChange } from "./changes.ts";
 import { FetchSize } from "./fetch-size.ts";
 import { changesOfWrite, needsOldRecord, type RecordWrite } from "./record-write.ts";
 import type { Fetched, ReplacedPairs } from "./replaced-pairs.ts";
@@ -33,6 +35,13 @@ const SHARE_OF_TIMEOUT = 0.25;
 /** A write with `expireInMs` gets its time later. That time differs from any stored one. */
 const LATER_EXPIRY = -1;
 
+/** What a batch has prepared for one of its writes. */
+export interface Prepared {
+  readonly fetched: Fetched;
+  /** The changes, if the write replaces `old`. */
+  plan: { readonly old: Pair | undefined; readonly changes: Changes } | undefined;
+}
+
 interface Batch {
   /** The first one runs now. */
   readonly writes: readonly RecordWrite[];
@@ -43,8 +52,8 @@ interface Batch {
 export class ReadAhead {
   readonly #parts: TransactionInternals;
   readonly #replaced: ReplacedPairs;
-  /** The waiting writes that belong to a batch, and what was fetched for that batch. */
-  readonly #batches = new Map<RecordWrite, Fetched>();
+  /** The waiting writes that belong to a batch. */
+  readonly #batches = new Map<RecordWrite, Prepared>();
   /** By the prefix of the collection. */
   readonly #sizes = new Map<Key, FetchSize>();
 
@@ -53,11 +62,11 @@ export class ReadAhead {
     this.#replaced = replaced;
   }
 
-  /** What an earlier batch has fetched for `write`, which runs now. */
-  take(write: RecordWrite): Fetched | undefined {
-    const fetched = this.#batches.get(write);
+  /** What a batch has prepared for `write`, which runs now. */
+  take(write: RecordWrite): Prepared | undefined {
+    const prepared = this.#batches.get(write);
     this.#batches.delete(write);
-    return fetched;
+    return prepared;
   }
 
   /** Fetches for `first`, which runs now, and for some of the calls that follow it. */
@@ -66,23 +75,31 @@ export class ReadAhead {
     following: Iterable<RecordWrite | undefined>,
     stored: readonly StoredIndex[],
     options: ReadOptions,
-  ): Promise<void> {
+  ): Promise<Prepared | undefined> {
     const size = this.#sizeFor(first);
     const writes = this.#batchOf(first, following, stored, size.records);
-    if (writes.length === 1) return;
+    if (writes.length === 1) return undefined;
     const fetched = (this.#replaced.fetched ??= new Map());
-    for (const write of writes.slice(1)) this.#batches.set(write, fetched);
+    let shortest = Infinity;
+    for (const write of writes) {
+      this.#batches.set(write, { fetched, plan: undefined });
+      shortest = Math.min(shortest, write.options.timeoutMs ?? TIMEOUT_MS);
+    }
+    const prepared = this.#batches.get(first);
     const isPessimistic = this.#parts.options.pessimistic === true;
-    if (isPessimistic) await this.#replaced.lock([first.key], options);
-    const shortest = Math.min(...writes.map((write) => write.options.timeoutMs ?? TIMEOUT_MS));
     const shared = { ...options, timeoutMs: Math.max(1, SHARE_OF_TIMEOUT * shortest) };
     const batch = { writes, stored, size };
     try {
-      await (isPessimistic ? this.#lock(batch, shared) : this.#read(batch, shared));
-    } catch (error) {
-      // The lock or the store that was in the way may concern only another write.
-      if (!(error instanceof ClientError) || error.reason !== "timeout") throw error;
+      if (isPessimistic) await this.#replaced.lock([first.key], options);
+      const fetching = isPessimistic ? this.#lock(batch, shared) : this.#read(batch, shared);
+      await fetching.catch((error: unknown) => {
+        // The lock or the store that was in the way may concern only another write.
+        if (!(error instanceof ClientError) || error.reason !== "timeout") throw error;
+      });
+    } finally {
+      this.#batches.delete(first);
     }
+    return prepared;
   }
 
   /** Reads the old records, then the unique entries, and then the records that own those. */
@@ -93,18 +110,21 @@ export class ReadAhead {
       await replaced.fetch(keys, options);
       return keys.map((key) => replaced.peek(key));
     });
-    const planned = writes.flatMap((write) =>
-      this.#expectedChanges(write, stored, replaced.peek(write.key)).map((change) => ({
-        change,
-        write,
-      })),
-    );
-    await replaced.fetch(uniqueEntriesOf(planned.map(({ change }) => change)), options);
-    const owners = planned.flatMap(({ change: { type, index, entry }, write }) => {
-      const found = type === "put" && index.isUnique ? replaced.peek(entry) : undefined;
-      const owner = found && index.recordOf(found);
-      return owner === undefined || owner === write.key ? [] : [owner];
-    });
+    const unique: Key[] = [];
+    const claims: { readonly change: EntryChange; readonly record: Key }[] = [];
+    for (const write of writes)
+      for (const change of this.#plan(write, stored, replaced.peek(write.key))) {
+        if (!change.index.isUnique) continue;
+        unique.push(change.entry);
+        if (change.type === "put") claims.push({ change, record: write.key });
+      }
+    await replaced.fetch(unique, options);
+    const owners: Key[] = [];
+    for (const { change, record } of claims) {
+      const found = replaced.peek(change.entry);
+      const owner = found && change.index.recordOf(found);
+      if (owner !== undefined && owner !== record) owners.push(owner);
+    }
     if (owners.length === 0) return;
     const some = owners.slice(0, Math.min(size.records, MAX_RECORDS_PER_READ));
     await replaced.fetch(some, options);
@@ -126,7 +146,7 @@ export class ReadAhead {
     const locked: Key[] = [];
     const read: Key[] = [];
     for (const write of writes) {
-      const changes = this.#expectedChanges(write, stored, old.get(write.key));
+      const changes = this.#plan(write, stored, old.get(write.key));
       if (locked.length + 1 + changes.length > MAX_STEP_KEYS) {
         // The remaining writes form the next batch.
         for (const left of writes.slice(writes.indexOf(write))) this.#batches.delete(left);
@@ -189,8 +209,8 @@ export class ReadAhead {
     return batch;
   }
 
-  /** An earlier write of the same record can change them. */
-  #expectedChanges(
+  /** The expected changes. An earlier write of the same record can alter them. */
+  #plan(
     write: RecordWrite,
     stored: readonly StoredIndex[],
     found: Pair | undefined,
@@ -198,10 +218,12 @@ export class ReadAhead {
     const { layout, key, bytes, options } = write;
     if (stored.some(({ name }) => !layout.indexes.has(name))) return [];
     const old = needsOldRecord(this.#parts, write, stored) ? found : undefined;
-    const expiresAtMs = isAbsent(options.expireInMs) ? 0 : LATER_EXPIRY;
+    const expiresAtMs = exactExpiryIn(options) ?? (isAbsent(options.expireInMs) ? 0 : LATER_EXPIRY);
     const next: Pair | undefined = bytes && { key, value: bytes, expiresAtMs };
     try {
-      return changesOfWrite(this.#parts, write, stored, { old, next });
+      const changes = changesOfWrite(this.#parts, write, stored, { old, next });
+      this.#batches.get(write)!.plan = { old, changes };
+      return changes.written;
     } catch {
       // The write reports the error itself, in its turn.
       return [];
@@ -214,6 +236,17 @@ export class ReadAhead {
     this.#sizes.set(layout.records.start, size);
     return size;
   }
+}
+
+/** The changes that a batch has computed, if they were for `old`. */
+export function plannedChanges(
+  prepared: Prepared | undefined,
+  old: Pair | undefined,
+): Changes | undefined {
+  const plan = prepared?.plan;
+  if (plan === undefined || plan.old === old) return plan?.changes;
+  if (plan.old === undefined || old?.expiresAtMs !== plan.old.expiresAtMs) return undefined;
+  return equalBytes(plan.old.value, old.value) ? plan.changes : undefined;
 }
 
 /** Only the entries of unique indexes are read before they are written. */

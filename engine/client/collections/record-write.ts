@@ -3,7 +3,7 @@ import type { Key } from "../../base/bytes.ts";
 import type { Pair } from "../bytes.ts";
 import type { TransactionInternals } from "../txn/internals.ts";
 import type { PutOptions } from "../writes/transaction-options.ts";
-import { changesOf, type EntryChange } from "./changes.ts";
+import { type Changes, changesOf, NO_CHANGES } from "./changes.ts";
 import { callBuild } from "./errors.ts";
 import type { Layout } from "./layout.ts";
 import { mismatchOf, type StoredDefinition, type StoredIndex, unbuiltIn } from "./stored-index.ts";
@@ -63,10 +63,10 @@ export function changesOfWrite(
   { type, layout }: RecordWrite,
   stored: readonly StoredIndex[],
   { old, next }: { readonly old: Pair | undefined; readonly next: Pair | undefined },
-): readonly EntryChange[] {
+): Changes {
   // The transaction's own `insert` will fail with `exists`.
-  if (type === "insert" && old !== undefined) return [];
+  if (type === "insert" && old !== undefined) return NO_CHANGES;
   const indexes = stored.map(({ name }) => layout.indexes.get(name)!);
   // A pessimistic transaction's snapshot may lack the entries of the value that it has locked.
-  return changesOf(layout, indexes, { old, next, rewritesAll: reads !== undefined });
+  return changesOf(layout, indexes, { old, next, listsKept: reads !== undefined });
 }

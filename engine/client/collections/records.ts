@@ -132,8 +132,8 @@ export function countRecords(
 }
 
 function write(to: Target, given: RecordWrite & { readonly options: WriteOptions }): Promise<void> {
+  if (!isClient(to)) return writerOf(to).write(given);
   const body = async (t: Transaction): Promise<void> => await writerOf(t).write(given);
-  if (!isClient(to)) return body(to);
   internalsOf(to);
   return to.transaction(body, withoutExpiry(given.options));
 }

@@ -4,6 +4,7 @@
  * pessimistic one must read them under their locks.
  */
 import { type Key, keyToBytes } from "../../base/bytes.ts";
+import { ValueCopies } from "../bytes.ts";
 import { ClientError, type FailureReason } from "../errors.ts";
 import type { StoredPair } from "../reads/internals.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
@@ -33,6 +34,7 @@ export class ReplacedPairs {
   readonly #isPessimistic: boolean;
   readonly #remembered: Fetched = new Map();
   #rememberedBytes = 0;
+  #copies: ValueCopies | undefined;
 
   constructor(t: Transaction, parts: TransactionInternals) {
     this.#t = t;
@@ -48,7 +50,10 @@ export class ReplacedPairs {
       this.#remembered.clear();
       this.#rememberedBytes = 0;
     }
-    this.#remembered.set(key, found && pairOf(key, new Uint8Array(found.value), found));
+    this.#remembered.set(
+      key,
+      found && pairOf(key, (this.#copies ??= new ValueCopies()).of(found.value), found),
+    );
   }
 
   /** Whether `peek` has the pair that a write of `key` replaces. */
@@ -57,6 +62,11 @@ export class ReplacedPairs {
     if (buffer.overrides(key)) return true;
     if (this.#isPessimistic) return locks.has(key) && !locks.lacksValue(key);
     return this.#remembered.has(key) || this.fetched?.has(key) === true;
+  }
+
+  /** Whether `read` would only `peek`. */
+  isAtHand(key: Key): boolean {
+    return this.#isPessimistic ? this.#parts.buffer.overrides(key) : this.knows(key);
   }
 
   /** Undefined if the key does not exist, or is not known. */

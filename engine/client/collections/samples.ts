@@ -4,10 +4,12 @@ import type { Timestamp } from "../../base/timestamp.ts";
 import type { Pair } from "../bytes.ts";
 import { ClientError } from "../errors.ts";
 import { LockResolver } from "../locks/resolver.ts";
+import { ignoresLocks } from "../reads/internals.ts";
 import { type ReadOptions, Snapshot } from "../reads/snapshot.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import { getPairs } from "../txn/unconverted-reads.ts";
-import { BATCH_BYTES, BATCH_KEYS, rangeAfter, readBatch, withFewEntries } from "./batches.ts";
+import { type Batch, BATCH_BYTES, BATCH_KEYS, readBatch, withFewEntries } from "./batches.ts";
+import { stateOf } from "./connection-state.ts";
 import { readDefinition } from "./definition.ts";
 import { FetchSize } from "./fetch-size.ts";
 import type { IndexLayout } from "./layout.ts";
@@ -36,6 +38,12 @@ export interface Sample {
   readonly isEmpty: boolean;
   /** A few of the records, with the entries that the function has given them. */
   readonly witnesses: readonly Computed[];
+}
+
+/** The first records of a collection, and its last ones in descending order. They may overlap. */
+export interface Ends {
+  readonly first: Batch;
+  readonly last: Batch;
 }
 
 interface Computed {
@@ -79,16 +87,33 @@ async function suspectsIn(
   check: Check,
 ): Promise<Omit<Sample, "offender"> & { readonly suspects: readonly Suspect[] }> {
   const { index, snapshot, options } = check;
-  const listed = await readBatch(snapshot, index.entries, { ...options, limit: FIRST_ENTRIES });
-  const records = await sampledRecords(check, listed.pairs);
-  const computed = records.flatMap((record) => computedFor(index, record) ?? []);
-  const wanted = computed.flatMap(({ entries }) => [...entries]);
-  const found = wanted.length === 0 ? undefined : await getPairs(snapshot, wanted, options);
+  const [listed, ends] = await Promise.all([
+    readBatch(snapshot, index.entries, { ...options, limit: FIRST_ENTRIES }),
+    endsOf(check),
+  ]);
+  const known = new Map(listed.pairs.map((pair) => [pair.key, pair]));
+  const compute = async (pairs: readonly Pair[]): Promise<readonly Computed[]> => {
+    const all = pairs.flatMap((record) => computedFor(index, record) ?? []);
+    const wanted = all.flatMap(({ entries }) => [...entries].filter((entry) => !known.has(entry)));
+    if (wanted.length > 0)
+      for (const [key, pair] of await getPairs(snapshot, wanted, options)) known.set(key, pair);
+    return all;
+  };
+  const first = withFewEntries(ends.first, [index]);
+  const lastKey = first.pairs.at(-1)?.key ?? "";
+  const last = withFewEntries(ends.last, [index]).pairs.filter(({ key }) => key > lastKey);
+  const records = [...first.pairs, ...last];
+  const computed = (
+    await Promise.all([
+      compute(records),
+      first.isFull ? listedRecords(check, listed.pairs, records).then(compute) : [],
+    ])
+  ).flat();
   const entriesOf = new Map(computed.map(({ record, entries }) => [record.key, entries]));
   const suspects: Suspect[] = [
     ...computed
       .filter(({ record, entries }) =>
-        [...entries].some((entry) => !pointsTo(index, found?.get(entry), record.key)),
+        [...entries].some((entry) => !pointsTo(index, known.get(entry), record.key)),
       )
       .map(({ record }) => ({ record: record.key })),
     ...listed.pairs
@@ -131,23 +156,31 @@ export const agreesWith = (index: IndexLayout, { witnesses }: Sample): boolean =
     return own?.size === entries.size && [...own].every((entry) => entries.has(entry));
   });
 
+/** The samples of a collection's indexes share these reads, if they have the same snapshot. */
+function endsOf({ cluster, index, snapshot, options }: Check): Promise<Ends> {
+  const { records } = index.collection;
+  const name = `${records.start} ${snapshot.timestamp} ${ignoresLocks(snapshot)}`;
+  return stateOf(cluster).sampledEnds.run(snapshot.backoff(options), name, async (shared) => {
+    const own = { timeoutMs: shared.timeoutMs(Infinity), signal: shared.signal };
+    const [first, last] = await Promise.all([
+      readBatch(snapshot, records, { ...own, limit: BATCH_KEYS }),
+      readBatch(snapshot, records, { ...own, limit: LAST_RECORDS, reverse: true }),
+    ]);
+    return { first, last };
+  });
+}
+
 /** The records of `listed` entries matter for an index that leaves most records out. */
-async function sampledRecords(
+async function listedRecords(
   { cluster, index, snapshot, options }: Check,
   listed: readonly Pair[],
+  sampled: readonly Pair[],
 ): Promise<readonly Pair[]> {
   const layout = index.collection;
-  const first = withFewEntries(
-    await readBatch(snapshot, layout.records, { ...options, limit: BATCH_KEYS }),
-    [index],
-  );
-  if (!first.isFull) return first.pairs;
-  const rest = rangeAfter(layout.records, first.pairs.at(-1)!.key, false);
-  const last = await readBatch(snapshot, rest, { ...options, limit: LAST_RECORDS, reverse: true });
-  const sampled = [...first.pairs, ...withFewEntries(last, [index]).pairs];
   const keys = new Set(listed.map((entry) => index.recordOf(entry)));
   for (const { key } of sampled) keys.delete(key);
-  const size = new FetchSize(cluster, layout);
+  new FetchSize(cluster, layout).observe(sampled);
+  const size = new FetchSize(cluster, layout, FIRST_ENTRIES);
   const pairs: Pair[] = [];
   for (let left = [...keys], bytes = 0; left.length > 0 && bytes < BATCH_BYTES;) {
     const found = [...(await getPairs(snapshot, left.splice(0, size.records), options)).values()];
@@ -155,7 +188,7 @@ async function sampledRecords(
     for (const pair of found) bytes += pair.value.length;
     pairs.push(...found);
   }
-  return [...sampled, ...withFewEntries({ pairs, isFull: false }, [index]).pairs];
+  return withFewEntries({ pairs, isFull: false }, [index]).pairs;
 }
 
 /** A record that the codec rejects fails its own reads, and must not fail those of others. */

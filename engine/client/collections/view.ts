@@ -31,7 +31,7 @@ const MAX_REMEMBERED_BYTES = 4 << 20;
 /** A transaction at the moment of the call. */
 interface OwnState {
   readonly writer: Writer;
-  /** A copy of the transaction's buffer. */
+  /** A copy of the transaction's buffer, with the entries that its writes have kept. */
   readonly writes: Buffer;
 }
 
@@ -58,7 +58,7 @@ export async function viewOf(
   const writer = writerOf(reader);
   const { cluster, buffer, backoff, startTs } = writer.parts;
   const own = await writer.inTurn(query.index.collection, { options }, () =>
-    Promise.resolve({ writer, writes: buffer.copy() }),
+    Promise.resolve({ writer, writes: buffer.copyWithAssumed() }),
   );
   const timestamp = isFixed(writer) ? startTs : await cluster.placement.timestamp(backoff(options));
   return await new View(query, reader, cluster, timestamp, options, own).open();

@@ -2,7 +2,7 @@
  * The writes of one transaction to collections.
  *
  * **Invariants.**
- * 1. A record and the changes of its entries are in the buffer together, or the commit is refused.
+ * 1. A record and the changes of its entries enter the buffer together.
  * 2. Whoever changes the entries of a record also writes or locks the key of each old entry. A
  *    build relies on the conflict there (`maintenance.ts`).
  * 3. Whoever gives a unique value to a record writes the value's entry, so two claims conflict.
@@ -16,18 +16,20 @@
  * 4. In a pessimistic transaction, lock all keys.
  * 5. Buffer the record and the changes.
  *
- * Writes that wait for their turn share the round trips of steps 2 to 4 (`read-ahead.ts`).
+ * Writes that wait for their turn share the round trips of steps 2 to 4 (`read-ahead.ts`). A step
+ * awaits nothing if it has what it needs, because the awaits would cost more than the work.
  */
 import { assert } from "../../base/assert.ts";
-import { hasPrefix, type Key, keyToBytes } from "../../base/bytes.ts";
+import { hasPrefix, type Key } from "../../base/bytes.ts";
 import { isAbsent } from "../arguments.ts";
 import type { Pair } from "../bytes.ts";
 import { Budget } from "../calls/budget.ts";
 import { ClientError } from "../errors.ts";
 import { CALL_RULES, isRecord, PUT_RULES } from "../options.ts";
-import type { ReadOptions } from "../reads/snapshot.ts";
+import type { ReadOptions, Snapshot } from "../reads/snapshot.ts";
+import { writeNow } from "../txn/buffer-write.ts";
 import { commonExpiry } from "../txn/expiry.ts";
-import { exactExpiryIn, expiringAt } from "../txn/internal-options.ts";
+import { exactExpiryIn } from "../txn/internal-options.ts";
 import type { TransactionInternals } from "../txn/internals.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import { stepOptions } from "./batches.ts";
@@ -37,7 +39,7 @@ import { mayBeDeleted, predates } from "./definition.ts";
 import { duplicateError, notedError, spoiledError } from "./errors.ts";
 import { checkFunction, checkSuspect, hasPassed } from "./function-check.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
-import { ReadAhead, uniqueEntriesOf } from "./read-ahead.ts";
+import { plannedChanges, ReadAhead, uniqueEntriesOf } from "./read-ahead.ts";
 import type { RecordRead } from "./read-observer.ts";
 import {
   changesOfWrite,
@@ -81,35 +83,31 @@ export class Writer {
    * `records.end` stands for any record.
    */
   readonly queue: CallQueue<RecordWrite> = new CallQueue();
-  /** The writes go through its public methods, where a simulation records them. */
-  readonly #t: Transaction;
   readonly #isPessimistic: boolean;
   /** The declarations whose functions have passed their check in this transaction. */
   readonly #checked = new Set<Layout>();
+  /** Those of them under which it may also put records, with their stored indexes. */
+  readonly #writable = new Map<Layout, readonly StoredIndex[]>();
   #readAhead: ReadAhead | undefined;
-  #isHalfWritten = false;
 
   constructor(t: Transaction, parts: TransactionInternals) {
-    this.#t = t;
     this.parts = parts;
     this.#isPessimistic = parts.options.pessimistic === true;
     this.definitions = new ReliedDefinitions(parts);
     this.replaced = new ReplacedPairs(t, parts);
     parts.beforeCommit.push(() => {
-      if (!this.queue.hasWrites && !this.#isHalfWritten) return;
-      const state = this.#isHalfWritten ? "has failed halfway" : "is still running: await it";
-      throw new ClientError("misuse", `a write to a collection ${state}`);
+      if (this.queue.hasWrites)
+        throw new ClientError("misuse", "a write to a collection is still running: await it");
     });
   }
 
   write(write: RecordWrite): Promise<void> {
     this.parts.cluster.options.check(write.options, PUT_RULES);
-    return this.alone(write.layout, write, () =>
-      this.#write(write, () =>
-        this.queue.hasWaitingCalls ? this.queue.waitingCalls() : undefined,
-      ),
-    );
+    return this.alone(write.layout, write, () => this.#write(write, this.#waitingCalls));
   }
+
+  readonly #waitingCalls = (): Iterable<RecordWrite | undefined> | undefined =>
+    this.queue.hasWaitingCalls ? this.queue.waitingCalls() : undefined;
 
   /** Runs `work` after the earlier writes. `write` describes it to them, if it is of one record. */
   alone<T>(layout: Layout, write: RecordWrite | undefined, work: () => Promise<T>): Promise<T> {
@@ -153,11 +151,8 @@ export class Writer {
   /** Puts an entry of `record`, which expires with it. */
   async putEntry(index: IndexLayout, entry: Key, record: Pair): Promise<void> {
     assert(hasPrefix(entry, index.entries.start), "an entry lies in the range of its index");
-    await this.#t.put(
-      keyToBytes(entry),
-      index.pointerTo(record.key),
-      expiringAt(record.expiresAtMs),
-    );
+    if (this.#isPessimistic) await this.#lock([entry], {});
+    writeNow(this.parts, "put", entry, index.pointerTo(record.key), record.expiresAtMs);
   }
 
   async #write(
@@ -168,15 +163,19 @@ export class Writer {
     assert(layout.records.start <= key && key < layout.records.end, "a write is of a record");
     assert((type === "delete") === (bytes === undefined), "only a deletion has no value");
     const options = stepOptions(write.options);
-    const fetched = (this.replaced.fetched = this.#readAhead?.take(write));
-    const stored = await this.#indexesFor(write, options);
-    const others = fetched === undefined ? following() : undefined;
+    const { replaced } = this;
+    let prepared = this.#readAhead?.take(write);
+    replaced.fetched = prepared?.fetched;
+    const stored = this.#knownIndexes(write) ?? (await this.#indexesFor(write, options));
+    const others = prepared === undefined ? following() : undefined;
     const needsOld = needsOldRecord(this.parts, write, stored);
     if (others !== undefined && (needsOld || stored.length > 0 || this.#isPessimistic)) {
-      this.#readAhead ??= new ReadAhead(this.parts, this.replaced);
-      await this.#readAhead.fetch(write, others, stored, options);
+      this.#readAhead ??= new ReadAhead(this.parts, replaced);
+      prepared = await this.#readAhead.fetch(write, others, stored, options);
     }
-    const old = needsOld ? await this.replaced.read(key, options) : undefined;
+    let old: Pair | undefined;
+    if (needsOld)
+      old = replaced.isAtHand(key) ? replaced.peek(key) : await replaced.read(key, options);
     const ms = write.options.expireInMs;
     const { cluster, backoff } = this.parts;
     const expires = bytes !== undefined && !isAbsent(ms);
@@ -184,19 +183,61 @@ export class Writer {
       exactExpiryIn(write.options) ??
       (expires ? await commonExpiry(cluster.placement, backoff(options), ms!) : 0);
     const next = bytes && { key, value: bytes, expiresAtMs };
-    const changes = changesOfWrite(this.parts, write, stored, { old, next });
-    const whole = withUnknownFields(write, old, next);
-    const unique = uniqueEntriesOf(changes);
-    if (unique.length >= MIN_SHARED_READS) {
-      if (this.#isPessimistic) await this.replaced.lock(unique, options);
-      await this.replaced.fetch(unique, options);
+    const { written, kept } =
+      plannedChanges(prepared, old) ?? changesOfWrite(this.parts, write, stored, { old, next });
+    const value = withUnknownFields(write, old, next)?.value;
+    const unique = uniqueEntriesOf(written);
+    if (unique.length >= MIN_SHARED_READS && !unique.every((entry) => replaced.isAtHand(entry))) {
+      if (this.#isPessimistic) await replaced.lock(unique, options);
+      await replaced.fetch(unique, options);
     }
     const entries: EntryWrite[] = [];
-    for (const change of changes)
-      entries.push(change.index.isUnique ? await this.#decide(change, key, options) : change);
-    if (this.#isPessimistic)
-      await this.#t.lockKeys([key, ...entries.map(({ entry }) => entry)].map(keyToBytes), options);
-    await this.#buffer(write, whole, entries);
+    for (const change of written) {
+      const { index, entry } = change;
+      let owner: Key | undefined;
+      if (index.isUnique) {
+        const found = replaced.isAtHand(entry)
+          ? replaced.peek(entry)
+          : await replaced.read(entry, options);
+        owner = found && index.recordOf(found);
+      }
+      const isPlain = !index.isUnique || isUndisputed(change, key, owner, stored);
+      entries.push(isPlain ? change : await this.#decide(change, key, owner, options));
+    }
+    if (this.#isPessimistic) await this.#lock([key, ...entries.map(({ entry }) => entry)], options);
+    else if (entries.some(isLock)) {
+      // Only the write of an existing record has these, and nothing refuses that any more.
+      await replaced.lock(
+        entries.filter(isLock).map(({ entry }) => entry),
+        options,
+      );
+    }
+    writeNow(this.parts, type, key, value, expiresAtMs);
+    for (const { type: action, index, entry } of entries)
+      if (action !== "lock")
+        writeNow(
+          this.parts,
+          action,
+          entry,
+          action === "put" ? index.pointerTo(key) : undefined,
+          expiresAtMs,
+        );
+    for (const { index, entry } of kept)
+      this.parts.buffer.assume(entry, index.pointerTo(key), expiresAtMs);
+  }
+
+  /** Step 4. It also checks the keys that a concurrent call has read since they were locked. */
+  async #lock(keys: readonly Key[], options: ReadOptions): Promise<void> {
+    const { reads, backoff } = this.parts;
+    await this.replaced.lock(keys, options);
+    for (let key; (key = keys.find((one) => reads?.isUnchecked(one))) !== undefined;)
+      await reads!.checkWrite(backoff(options), key, false);
+  }
+
+  /** The result of step 1, if an earlier write has taken it for this one. */
+  #knownIndexes({ type, layout }: RecordWrite): readonly StoredIndex[] | undefined {
+    if (!this.#checked.has(layout)) return undefined;
+    return type === "delete" ? this.definitions.maintainedIn(layout) : this.#writable.get(layout);
   }
 
   /** Step 1. */
@@ -216,32 +257,50 @@ export class Writer {
     const problemOf = (definition: StoredDefinition) => problemOfWrite(write, definition);
     const known = isCurrent ? cached : undefined;
     const all = await this.definitions.forWrite(layout, options, problemOf, known);
+    if (write.type !== "delete") this.#writable.set(layout, all);
     if (this.#checked.has(layout)) return all;
+    const checks: Promise<void>[] = [];
+    // Samples of one snapshot share their records.
+    let snapshot: Snapshot | undefined;
     for (const stored of all) {
       const index = layout.indexes.get(stored.name)!;
-      if (isComplete(stored) && !hasPassed({ cluster, index, stored }))
-        await checkFunction(this.#checkOf(index, stored, options));
+      if (isComplete(stored) && !hasPassed({ cluster, index, stored })) {
+        snapshot ??= newestSnapshot(this.parts);
+        checks.push(checkFunction(this.#checkOf(index, stored, options, snapshot)));
+      }
     }
+    // The error must not depend on which check ends first.
+    if (checks.length > 0)
+      for (const result of await Promise.allSettled(checks))
+        if (result.status === "rejected") throw result.reason;
     this.#checked.add(layout);
     return all;
   }
 
-  #checkOf(index: IndexLayout, stored: StoredIndex, given: ReadOptions): Check {
+  #checkOf(
+    index: IndexLayout,
+    stored: StoredIndex,
+    given: ReadOptions,
+    snapshot = newestSnapshot(this.parts),
+  ): Check {
     const { cluster, signal } = this.parts;
     const options = { ...given, signal: given.signal ?? signal };
-    return { cluster, index, stored, snapshot: newestSnapshot(this.parts), options };
+    return { cluster, index, stored, snapshot, options };
   }
 
-  /** Checks the change of a unique entry against the record that has the entry now. */
-  async #decide(change: EntryChange, record: Key, options: ReadOptions): Promise<EntryWrite> {
+  /** Checks the change of a unique entry against `owner`, the record that has the entry now. */
+  async #decide(
+    change: EntryChange,
+    record: Key,
+    owner: Key | undefined,
+    options: ReadOptions,
+  ): Promise<EntryWrite> {
     const { type, index, entry, isNew } = change;
     const stored = storedOf(this.definitions.maintainedIn(index.collection), index.name)!;
     const suspect = async (one: Suspect): Promise<void> => {
       this.#checked.delete(index.collection);
       if (isComplete(stored)) await checkSuspect(this.#checkOf(index, stored, options), one);
     };
-    const found = await this.replaced.read(entry, options);
-    const owner = found && index.recordOf(found);
     if (!isNew && owner !== record) await suspect({ record });
     if (owner !== undefined && owner !== record) {
       if (type === "delete") return { ...change, type: "lock" };
@@ -277,28 +336,18 @@ export class Writer {
       return true;
     }
   }
+}
 
-  async #buffer(
-    { type, key, options }: RecordWrite,
-    next: Pair | undefined,
-    entries: readonly EntryWrite[],
-  ): Promise<void> {
-    const t = this.#t;
-    if (next === undefined) await t.delete(keyToBytes(key), options);
-    else
-      await t[type === "insert" ? "insert" : "put"](keyToBytes(key), next.value, {
-        ...options,
-        ...expiringAt(next.expiresAtMs),
-      });
-    try {
-      for (const { type: action, index, entry } of entries) {
-        if (action === "lock") await t.lockKeys([keyToBytes(entry)]);
-        else if (action === "delete") await t.delete(keyToBytes(entry));
-        else await this.putEntry(index, entry, next!);
-      }
-    } catch (error) {
-      this.#isHalfWritten = true;
-      throw error;
-    }
-  }
+const isLock = ({ type }: EntryWrite): boolean => type === "lock";
+
+/** Whether `#decide` would accept the change of a unique entry of `record` without any read. */
+function isUndisputed(
+  { index, isNew }: EntryChange,
+  record: Key,
+  owner: Key | undefined,
+  indexes: readonly StoredIndex[],
+): boolean {
+  if (!isNew) return owner === record;
+  const { spoiled, hasDuplicates } = storedOf(indexes, index.name)!;
+  return owner === undefined && spoiled === undefined && !hasDuplicates;
 }

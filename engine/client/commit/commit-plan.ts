@@ -53,7 +53,7 @@ export function planOf(
   const { options, buffer, serializable } = dependencies;
   const { startTs, locks, heartbeat } = held ?? dependencies;
   for (const key of held?.keys ?? []) buffer.set(key, { type: "lock" });
-  const writes = [...buffer.entries()];
+  const writes = buffer.all();
   const primary = held?.keys[0] ?? lockedPrimary ?? writes[0]?.[0];
   assert(primary !== undefined && buffer.get(primary) !== undefined, "the primary is written");
   // Undefined if the prewrite itself fails on any change of what was read.

@@ -3,8 +3,11 @@ import { EMPTY_KEY, type Key, keyAfter } from "../../base/bytes.ts";
 import { hullOf, type KeyRange } from "../../base/range.ts";
 import { unionOf } from "../../base/range-set.ts";
 import * as tree from "../../base/tree.ts";
+import { KeyLog } from "./key-log.ts";
 
 const MAX_BYTES = 4 << 20;
+/** The log may take so many times `maxBytes`: by default 16 MiB, or 700,000 keys of 20 bytes. */
+const LOG_FACTOR = 4;
 /** Counted for each range besides its two keys. */
 const RANGE_BYTES = 64;
 /** Inserting one range costs as much as rebuilding the tree costs for so many. */
@@ -14,6 +17,7 @@ const INSERTION_COST = 8;
  * Beyond `maxBytes`, neighbouring ranges are joined. The set then also holds the keys between them,
  * but it loses no key that is still needed. Most transactions never ask for their reads in order,
  * so new ones wait in lists until somebody does, or until the lists have `maxBytes` too.
+ * Single keys first wait in a log, so that a transaction that writes nothing need not sort them.
  */
 export class ReadSet {
   readonly #maxBytes: number;
@@ -21,6 +25,8 @@ export class ReadSet {
   /** Disjoint, by start key. */
   #ranges: tree.Tree<KeyRange> = tree.empty();
   #bytes = 0;
+  /** Not yet in `#keys`. */
+  #log = new KeyLog();
   /** Not yet in `#ranges`. */
   #keys: Key[] = [];
   /** Not yet in `#ranges`. A scan adds a longer range with each row, which replaces the last. */
@@ -57,12 +63,13 @@ export class ReadSet {
 
   /** True if it holds only single keys that pass `test`. It may deny that without cause. */
   hasOnlyKeys(test: (key: Key) => boolean): boolean {
-    return this.#ranges.size === 0 && this.#added.length === 0 && this.#keys.every(test);
+    const hasRanges = this.#ranges.size > 0 || this.#added.length > 0;
+    return !hasRanges && this.#keys.every(test) && this.#log.every(test);
   }
 
   addKey(key: Key): void {
-    this.#keys.push(key);
-    this.#wait(sizeOfKey(key));
+    this.#log.push(key);
+    if (this.#log.bytes > LOG_FACTOR * this.#maxBytes) this.#emptyLog();
   }
 
   add(range: KeyRange): void {
@@ -72,6 +79,17 @@ export class ReadSet {
       this.#added.push(range);
       if (last !== undefined) this.#wait(sizeOf(last));
     }
+  }
+
+  #emptyLog(): void {
+    const log = this.#log;
+    if (log.bytes === 0) return;
+    this.#log = new KeyLog();
+    log.every((key) => {
+      this.#keys.push(key);
+      this.#wait(sizeOfKey(key));
+      return true;
+    });
   }
 
   #wait(bytes: number): void {
@@ -87,6 +105,7 @@ export class ReadSet {
   }
 
   #flush(): void {
+    this.#emptyLog();
     if (this.#keys.length + this.#added.length === 0) return;
     // Strings sort faster than ranges, whose sort then has only a few runs to merge.
     const keys = this.#keys.sort().map((key) => ({ start: key, end: keyAfter(key) }));

@@ -62,6 +62,11 @@ export class ReadValidation {
     await this.#checkUnchanged(backoff, key);
   }
 
+  /** Whether `checkWrite` would have to ask a store about `key`. */
+  isUnchecked(key: Key): boolean {
+    return this.#needsCheck(key) && this.#read.has(key);
+  }
+
   /** As `checkWrite`, for keys that `lockKeys` has locked together. */
   async checkLocks(backoff: Backoff, keys: readonly Key[]): Promise<void> {
     await this.#findUnchanged(backoff, keys);
@@ -70,7 +75,7 @@ export class ReadValidation {
 
   /** Finds unchanged keys with batch gets, so that only the others need a request each. */
   async #findUnchanged(backoff: Backoff, keys: readonly Key[]): Promise<void> {
-    const unchecked = keys.filter((key) => this.#needsCheck(key) && this.#read.has(key));
+    const unchecked = keys.filter((key) => this.isUnchecked(key));
     if (unchecked.length < MIN_STEP_KEYS) return;
     const newest = this.#snapshot.at(this.#locks.forUpdateTs);
     for (const batch of splitBySize(unchecked, sizeOfKey)) {
@@ -83,9 +88,13 @@ export class ReadValidation {
     }
   }
 
-  /** After its first write, a key is read from the buffer, or checked by the commit. */
+  /**
+   * After its first write, a key is read from the buffer, or checked by the commit. An assumed one
+   * follows from a key that has been checked.
+   */
   #needsCheck(key: Key): boolean {
-    return this.#buffer.get(key)?.type === "lock" && !this.#unchanged.has(key);
+    const buffer = this.#buffer;
+    return buffer.get(key)?.type === "lock" && !this.#unchanged.has(key) && !buffer.assumes(key);
   }
 
   async #checkUnchanged(backoff: Backoff, key: Key): Promise<void> {

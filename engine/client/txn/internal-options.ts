@@ -1,7 +1,6 @@
 /**
  * The options that a collection adds to the public methods of a transaction. It calls those methods
- * so that a simulation records all reads and writes. The symbols are the same in all copies of the
- * package.
+ * so that a simulation records its reads. The symbols are the same in all copies of the package.
  */
 import type { Timestamp } from "../../base/timestamp.ts";
 import type { Buffer } from "../writes/buffer.ts";

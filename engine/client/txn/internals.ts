@@ -1,7 +1,7 @@
 /** What the internal interface (`reads/internals.ts`) offers of a transaction. */
 import type { Timestamp } from "../../base/timestamp.ts";
 import type { Backoff } from "../calls/backoff.ts";
-import type { Signal } from "../ports.ts";
+import type { Signal, TransactionFacts } from "../ports.ts";
 import type { ReaderInternals } from "../reads/internals.ts";
 import type { ReadOptions, Snapshot } from "../reads/snapshot.ts";
 import type { Cluster } from "../routing/cluster.ts";
@@ -13,6 +13,10 @@ export interface TransactionInternals
   readonly signal: Signal | undefined;
   /** Each runs when `commit` is called, and throws if the transaction must stay open. */
   readonly beforeCommit: (() => void)[];
+  /** Only a simulated transaction has them. */
+  readonly facts: TransactionFacts | undefined;
+  /** Whether the function of another transaction has begun this one, which then may only read. */
+  readonly isNested: () => boolean;
   /** Throws if the transaction has ended. */
   readonly checkOpen: () => void;
   readonly backoff: (options: ReadOptions) => Backoff;

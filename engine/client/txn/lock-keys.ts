@@ -1,4 +1,4 @@
-/** `lockKeys`, and what a transaction knows of a key from its own writes and locks. */
+/** Locks many keys of a transaction. */
 import type { Key } from "../../base/bytes.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { withWholeTime } from "../calls/error-texts.ts";
@@ -39,9 +39,4 @@ export async function tryLock(
   if (isLocked) await reads?.checkLocks(backoff, keys);
   checkOpen();
   return isLocked;
-}
-
-export function isKnownToExist({ buffer, locks }: TransactionInternals, key: Key): boolean {
-  const own = buffer.get(key);
-  return own === undefined || own.type === "lock" ? locks.exists(key) : "value" in own;
 }

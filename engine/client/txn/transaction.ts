@@ -19,14 +19,14 @@ import type { Footprint } from "./footprint.ts";
 import { viewIn } from "./internal-options.ts";
 import type { TransactionInternals } from "./internals.ts";
 import { Heartbeat } from "../writes/heartbeat.ts";
-import { existsError } from "../locks/key-errors.ts";
-import { isKnownToExist, lockAll } from "./lock-keys.ts";
+import { lockAll } from "./lock-keys.ts";
+import { addToBuffer } from "./buffer-write.ts";
 import { nestedWrite } from "./nested-writes.ts";
 import { PessimisticLocks } from "../writes/locking.ts";
 import { CALL_RULES, PUT_RULES, RETRY_RULES, SCAN_RULES } from "../options.ts";
 import { isSignal, priorityOf } from "../options.ts";
 import { PAGE, type Page, type PageRequest, scan } from "../routing/paging.ts";
-import type { Signal } from "../ports.ts";
+import type { Signal, TransactionFacts } from "../ports.ts";
 import { ReadValidation } from "../commit/read-validation.ts";
 import type { ReplicaOptions } from "../routing/reading.ts";
 import type { LockResolver } from "../locks/resolver.ts";
@@ -77,6 +77,7 @@ export class Transaction {
   #internals: TransactionInternals | undefined;
   /** Set if the function of another transaction has begun this one, which then may only read. */
   #isNested = false;
+  readonly #facts: TransactionFacts | undefined;
 
   static {
     const internalsOf = (t: Transaction): TransactionInternals => (t.#check(), t.#parts());
@@ -99,7 +100,7 @@ export class Transaction {
     this.#signal = signal ?? undefined;
     if (options.lockTtlMs !== undefined) whole("lockTtlMs", options.lockTtlMs, 1);
     this.startTs = snapshot.timestamp;
-    cluster.ports.instrument?.(this, { options, lockTs: retryLocks?.startTs });
+    cluster.ports.instrument?.(this, (this.#facts = { options, lockTs: retryLocks?.startTs }));
     this.#locks = new PessimisticLocks(cluster, resolver, priorityOf(options));
     if (isolationOf(options) === "serializable") {
       const isGuarded = (key: Key): boolean =>
@@ -316,8 +317,7 @@ export class Transaction {
     if (this.#isNested) throw nestedWrite();
     const rules = "value" in given ? PUT_RULES : CALL_RULES;
     this.#cluster.options.checkInTransaction(options, rules, this.#options);
-    const isPessimistic = this.#options.pessimistic === true;
-    if (isPessimistic) {
+    if (this.#options.pessimistic === true) {
       this.#check();
       backoff ??= this.#backoff(options, TIMEOUT_MS, rules);
       await this.#lock(key, backoff.limit(options));
@@ -326,10 +326,7 @@ export class Transaction {
     this.#check();
     const { placement } = this.#cluster;
     const { write, ms } = expiring(placement, given, options);
-    if (write.type === "insert" && isKnownToExist(this.#parts(), key)) throw existsError(key);
-    // What is locked cannot change any more: whether it exists is known now.
-    const isPut = isPessimistic && write.type === "insert";
-    this.#buffer.set(key, isPut ? { ...write, type: "put" } : write);
+    addToBuffer(this.#parts(), key, write);
     if (ms === undefined) return;
     backoff ??= this.#backoff(options, TIMEOUT_MS, rules);
     await correctExpiry(placement, backoff, this.#buffer, key, ms);
@@ -361,6 +358,8 @@ export class Transaction {
       retryLocks: this.#retryLocks,
       conditions: [],
       beforeCommit: [],
+      facts: this.#facts,
+      isNested: () => this.#isNested,
       checkOpen: () => this.#check(),
       backoff: (options) => this.#backoff(options),
       getPairs: (...given) => this.#getPairs(...given),

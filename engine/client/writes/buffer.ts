@@ -16,25 +16,44 @@ export type Write =
   /** Writes nothing, but conflicts with other transactions' writes. */
   | { readonly type: "lock" };
 
+/** Bounds the time of one sort. */
+const MAX_UNSORTED = 1 << 16;
+
 export class Buffer {
-  #writes: Tree<Write> = tree.empty();
-  /** The changes since `#writes` was last needed. */
-  #edit: tree.Edit<Write> | undefined;
+  #sorted: Tree<Write> = tree.empty();
+  /** The changes since `#sorted` was last needed. Most transactions need no order until the end. */
+  #unsorted: Map<Key, Write> | undefined;
   #size = 0;
+  /** The writes together with those that are only assumed, once there are such. */
+  #withAssumed: Buffer | undefined;
 
   get size(): number {
     return this.#size;
   }
 
   set(key: Key, write: Write): void {
-    const edit = (this.#edit ??= tree.edit(this.#writes));
-    const before = edit.set(key, write);
+    this.#withAssumed?.set(key, write);
+    const before = this.get(key);
     if (before === undefined) this.#size += 1;
-    else edit.set(key, write.type === "lock" ? before : after(before, write));
+    else if (write.type === "lock") return;
+    const unsorted = (this.#unsorted ??= new Map());
+    unsorted.set(key, before === undefined ? write : after(before, write));
+    if (unsorted.size === MAX_UNSORTED) this.#current();
+  }
+
+  /** Notes a pair that is known to be stored, but that the snapshot may lack. Nothing writes it. */
+  assume(key: Key, value: Uint8Array, expiresAtMs: number): void {
+    (this.#withAssumed ??= this.copy()).set(key, { type: "put", value, expiresAtMs });
+  }
+
+  /** Whether `key`, which has no write other than a lock, has been given to `assume`. */
+  assumes(key: Key): boolean {
+    return this.#withAssumed?.overrides(key) === true;
   }
 
   get(key: Key): Write | undefined {
-    return this.#edit === undefined ? tree.get(this.#writes, key) : this.#edit.get(key);
+    const sorted = this.#sorted;
+    return this.#unsorted?.get(key) ?? (sorted.size === 0 ? undefined : tree.get(sorted, key));
   }
 
   /** The buffered pairs, and the `rest` of the keys, which must be read from the snapshot. */
@@ -55,10 +74,21 @@ export class Buffer {
     return tree.entries(this.#current(), start, end);
   }
 
+  /** As `entries`, without building a tree that a commit would not use. */
+  all(): readonly (readonly [Key, Write])[] {
+    if (this.#sorted.size > 0) return [...this.entries()];
+    return this.#unsortedKeys().map((key) => [key, this.#unsorted!.get(key)!]);
+  }
+
+  /** As `copy`, with the pairs of `assume` as puts. */
+  copyWithAssumed(): Buffer {
+    return (this.#withAssumed ?? this).copy();
+  }
+
   /** The writes so far. The copy shares their tree, and later writes do not change it. */
   copy(): Buffer {
     const copy = new Buffer();
-    copy.#writes = this.#current();
+    copy.#sorted = this.#current();
     copy.#size = this.#size;
     return copy;
   }
@@ -101,9 +131,16 @@ export class Buffer {
   }
 
   #current(): Tree<Write> {
-    this.#writes = this.#edit?.done() ?? this.#writes;
-    this.#edit = undefined;
-    return this.#writes;
+    if (this.#unsorted === undefined) return this.#sorted;
+    const edit = tree.edit(this.#sorted);
+    for (const key of this.#unsortedKeys()) edit.set(key, this.#unsorted.get(key)!);
+    this.#unsorted = undefined;
+    return (this.#sorted = edit.done());
+  }
+
+  /** In ascending order. */
+  #unsortedKeys(): Key[] {
+    return this.#unsorted === undefined ? [] : [...this.#unsorted.keys()].sort();
   }
 }
 

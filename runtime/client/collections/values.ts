@@ -42,6 +42,7 @@ export function encodersOf(
   const encodeOlder = isAbsent(declared.writeAs)
     ? undefined
     : olderEncoderOf(declared, version, values);
+  const isFormat = formatCodecOf(codecOf<unknown, unknown>(declared.value)) !== undefined;
   // The previous version has no place for a field that even this one does not know.
   function refuseErasure(record: Key, bytes: Uint8Array): void {
     const key = keyToBytes(record);
@@ -52,8 +53,9 @@ export function encodersOf(
   }
   return {
     encode(record, value) {
-      // The bytes are a copy, because the caller may change its own before they are written.
-      const bytes = new Uint8Array(values.encode(keyToBytes(record), value, undefined));
+      const encoded = values.encode(keyToBytes(record), value, undefined);
+      // An application's codec may change its bytes before they are written.
+      const bytes = isFormat ? encoded : new Uint8Array(encoded);
       if (encodeOlder !== undefined) refuseErasure(record, bytes);
       return bytes;
     },

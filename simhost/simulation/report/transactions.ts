@@ -74,8 +74,9 @@ export function recordTransaction(
   recording: Recording,
   process: string,
   t: Transaction,
-  { options, lockTs }: TransactionFacts,
+  facts: TransactionFacts,
 ): void {
+  const { options, lockTs } = facts;
   const here = inside.getStore();
   const activity = recording.begin("transaction", process, t, here?.stack);
   activities.set(t, activity);
@@ -84,6 +85,8 @@ export function recordTransaction(
   activity.startTimestamps = lockTs === undefined ? [t.startTs] : [lockTs, t.startTs];
   recordReads(recording, t, () => activity);
   recordWrites(recording, t, activity);
+  facts.onWrite = (key, type, value) =>
+    recording.add(activity, { type, key, value: value && copyOf(value), expireInMs: undefined });
   recording.wrap<unknown[], unknown>(t, "commit", async (proceed, ...args) => {
     if (activity.state !== "open") return noting(recording, activity, "commit", proceed(...args));
     recording.setState(activity, "committing");
