@@ -67,6 +67,7 @@ import { manyRegions, oneHour } from "./scale.ts";
 import { steadyReads } from "./steady-reads.ts";
 import { replicaRepair } from "./replica-repair.ts";
 import { crashedWorkers, lockContention, mixedModes } from "./lock-contention.ts";
+import { rangeCalls } from "./range-calls.ts";
 import { lostPlacement, lostTimestamps, oldCopies, unsafeRecovery } from "./disasters.ts";
 import { PROTOCOL_SCENARIOS } from "./protocol.ts";
 import { permissions } from "./permissions.ts";
@@ -149,6 +150,7 @@ export const SCENARIOS: readonly Scenario[] = [
   lockContention,
   mixedModes,
   crashedWorkers,
+  rangeCalls,
   defectiveClients,
   plugins,
   isolation,
@@ -220,6 +222,7 @@ export const DEFAULT_BATCH: readonly Scenario[] = [
   damagedExports,
   loadSplits,
   crashedWorkers,
+  rangeCalls,
   defectiveClients,
   lostTimestamps,
   directCalls,

@@ -36,6 +36,7 @@ export const NEW_SCENARIOS: Readonly<Record<string, number>> = {
   "direct-calls": 16,
   "damaged-exports": 12,
   "crashed-workers": 10,
+  "range-calls": 10,
   "defective-clients": 10,
   "raw-writes": 10,
   connections: 10,

@@ -62,6 +62,8 @@ const FEATURES = {
   separate_kinds: 12,
   /** A raw scan may name the stand-in's region, which stands for a route that covers all keys. */
   whole_routes: 12,
+  /** A scan can count its keys, and a prewrite can delete the keys of a range. */
+  range_calls: 12,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -19,6 +19,10 @@ export function withLocks(view: KvView, locks: Tree<Uint8Array>): KvView {
       const under = view.cursor(cf, bounds);
       return cf === "lock" ? new LockCursor(under, locks, bounds) : under;
     },
+    entries: (cf, bounds) => {
+      assert(cf !== "lock", "locks are read with a cursor, which merges those in memory");
+      return view.entries(cf, bounds);
+    },
   };
 }
 

@@ -57,6 +57,7 @@ import {
 } from "./command/pessimistic-lock.ts";
 import { chunkOfPessimisticRollback, pessimisticRollback } from "./command/pessimistic-rollback.ts";
 import { keysOfPrewrite, needsMaxTs, prewrite } from "./command/prewrite.ts";
+import { rangePrewrite } from "./command/range-prewrite.ts";
 import {
   isMvccRead,
   isMvccWrite,
@@ -276,11 +277,13 @@ export function evaluateWrite(
 ): Evaluation<TikvReply> {
   const { method, traits } = call;
   switch (method) {
-    case "KvPrewrite":
-      return reply(prewrite(view, call.request, maxTs, chunk.keys), (response) => ({
-        method,
-        response,
-      }));
+    case "KvPrewrite": {
+      const evaluation =
+        call.request.range === undefined
+          ? prewrite(view, call.request, maxTs, chunk.keys)
+          : rangePrewrite(view, call.request, maxTs, chunk);
+      return reply(evaluation, (response) => ({ method, response }));
+    }
     case "KvCommit":
       return reply(commit(view, call.request, chunk.keys), (response) => ({ method, response }));
     case "KvBatchRollback":

@@ -6,4 +6,4 @@ import type { TikvCall } from "./services.ts";
 export type DirectRead = Extract<TikvCall, { readonly method: "KvBatchGet" | "KvScan" }>;
 
 /** No pair has an error. */
-export type DirectPairs = Pick<ScanResponse, "pairs" | "hasMore">;
+export type DirectPairs = Pick<ScanResponse, "pairs" | "hasMore" | "omitted">;

@@ -1,6 +1,6 @@
 /** Estimates the sizes of messages without encoding them. */
 import type { Key } from "../base/bytes.ts";
-import type { KvPair, LockInfo } from "./gen/kvrpcpb.ts";
+import type { KvPair, LockInfo, PrewriteRequest } from "./gen/kvrpcpb.ts";
 
 /** The allowance for the tag and length of a field. */
 const FIELD_BYTES = 4;
@@ -57,3 +57,10 @@ function fieldBytes(value: unknown): number {
   for (const field of Object.values(value)) bytes += fieldBytes(field);
   return bytes;
 }
+
+/** The most keys that a prewrite with a range deletes. */
+export const MAX_RANGE_KEYS = 4096;
+
+/** The only mutation of a prewrite with a range stands for the keys that `txn_size` announces. */
+export const keysPerMutation = ({ range, txnSize }: PrewriteRequest): number =>
+  range === undefined ? 1 : Math.min(Number(txnSize), MAX_RANGE_KEYS) || MAX_RANGE_KEYS;

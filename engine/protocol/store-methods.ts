@@ -5,7 +5,7 @@
 import type { Key } from "../base/bytes.ts";
 import { type Cost, type Kind, readCost, writeCost } from "./cost.ts";
 import type { BatchCommandsRequest_Request, TikvMethods } from "./gen/tikvpb.ts";
-import { type Item, itemBytes } from "./sizes.ts";
+import { type Item, itemBytes, keysPerMutation } from "./sizes.ts";
 
 /** What a store answers one by one; the stream of batches is taken apart before it gets here. */
 export type TikvUnaryMethods = Omit<TikvMethods, "BatchCommands">;
@@ -133,10 +133,12 @@ const TABLE = {
   KvPrewrite: {
     access: "write",
     command: "prewrite",
-    ...write<RequestOf<"KvPrewrite">>(
-      ({ forUpdateTs }) => (forUpdateTs > 0n ? "finish" : "write"),
-      ({ mutations }) => mutations,
-    ),
+    cost(request) {
+      const { forUpdateTs, mutations } = request;
+      const keys = mutations.length * keysPerMutation(request);
+      return writeCost(forUpdateTs > 0n ? "finish" : "write", keys, itemBytes(mutations));
+    },
+    load: { type: "write", items: ({ mutations }) => mutations },
     isGrouped: true,
   },
   KvFlush: {

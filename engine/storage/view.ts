@@ -3,6 +3,7 @@
  * taken. To use it longer, pin its tables (`lsm/pin.ts`).
  */
 import type { Key } from "../base/bytes.ts";
+import type { EntryCursor } from "./table/types.ts";
 import type { ColumnFamily } from "./types.ts";
 
 export interface KvView {
@@ -24,9 +25,16 @@ export interface KvView {
   ): KvVersion | undefined;
   /** An unpositioned cursor that never leaves `bounds`. */
   cursor(cf: ColumnFamily, bounds: Bounds): KvCursor;
+  /**
+   * A cursor for long scans, which also yields tombstones and charges no budget. The caller must
+   * stay within `bounds`.
+   */
+  entries(cf: ColumnFamily, bounds: Bounds): Entries;
   /** True if `bounds` are known to hold a value, without a read of any table. */
   isKnownToHold?(cf: ColumnFamily, bounds: Bounds): boolean;
 }
+
+export type Entries = Required<Pick<EntryCursor, "valid" | "key" | "seek" | "drain">>;
 
 /** An entry among those of one filter key. */
 export interface KvVersion {

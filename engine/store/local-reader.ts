@@ -4,6 +4,7 @@
  * once. Locks, errors and waits for the disk are left to a step.
  */
 import { EMPTY_KEY, type Key, keyAfter } from "../base/bytes.ts";
+import { allows } from "../base/features.ts";
 import { type KeyRange, within } from "../base/range.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../base/timestamp.ts";
 import * as tree from "../base/tree.ts";
@@ -129,6 +130,7 @@ function readLocally(
     // They matter only to raw reads, and to reads at `MAX_TIMESTAMP`.
     nowSeconds: 0,
     oracleMs: 0,
+    mayCount: allows(state.storage.log.level, "range_calls"),
   };
   const budget = new ReadBudget((config.reads ?? DEFAULT_STORE.reads).stepWork, "lock");
   const read = tables.attempt(NO_WAIT, 0, (reader) => {
@@ -139,12 +141,13 @@ function readLocally(
   const { fragment, next, emptyRanges = [] } = read.value;
   // Only a step can record an empty range, which later scans skip.
   if (fragment === undefined || emptyRanges.length > 0) return undefined;
-  const { pairs, error } = fragment.response as BatchGetResponse | ScanResponse;
+  const scanned = fragment.response as BatchGetResponse & Partial<ScanResponse>;
+  const { pairs, error } = scanned;
   if (error !== undefined || pairs.some((pair) => pair.error !== undefined)) return undefined;
-  const hasMore = next !== undefined;
+  const hasMore = next !== undefined || scanned.hasMore === true;
   return hasMore && (call.method !== "KvScan" || pairs.length === 0)
     ? undefined
-    : { pairs, hasMore };
+    : { pairs, hasMore, omitted: scanned.omitted ?? 0 };
 }
 
 /** A range that has all keys of the read. */

@@ -84,7 +84,7 @@ export class LocalDirectCalls implements DirectCalls {
   #read(nowMs: number, call: DirectRead): DirectPairs | undefined {
     if (!this.#store.reader.covers(call.request.version)) this.grant(nowMs);
     const found = this.#store.read(nowMs, call);
-    return found && { pairs: copyOfPairs(found.pairs), hasMore: found.hasMore };
+    return found && { ...found, pairs: copyOfPairs(found.pairs) };
   }
 
   /** As `timestamp`, outside the time slices. */

@@ -5,6 +5,7 @@
  * workload.
  */
 import { inRange, type Key } from "../../engine/base/bytes.ts";
+import type { KeyRange } from "../../engine/base/range.ts";
 import type { ClientEvent } from "../../engine/client/events.ts";
 import {
   type DeleteRangeRequest,
@@ -48,6 +49,8 @@ export interface Author {
   readonly writes: Map<Key, Intent>;
   /** A later `KvDeleteRange` covered these keys, so their records may be gone. */
   deletedKeys?: Set<Key>;
+  /** The transaction has asked the store to delete the keys of this range. */
+  deletedRange?: KeyRange;
   /** Only a flashback has this field. */
   flashbackRange?: FlashbackRange;
   /** An ingestion commits at its start timestamp, and is complete only once it is acknowledged. */
@@ -71,6 +74,12 @@ export const transactionAuthors: PerRun<Authors> = perRun(() => new Map());
 /** The keys that the client library and plugins have written through the raw API. */
 export const knownRawKeys: PerRun<Set<Key>> = perRun(() => new Set());
 
+const DELETE: Intent = { type: "delete", value: new Uint8Array(0) };
+
+export function intentOf({ writes, deletedRange: range }: Author, key: Key): Intent | undefined {
+  return writes.get(key) ?? (range && inRange(key, range.start, range.end) ? DELETE : undefined);
+}
+
 /** Records the transactional writes in a call from `client` to a store. */
 export function noteCall(authors: Authors, client: string, call: TikvCall): void {
   if (call.method === "KvPrewrite") notePrewrite(authors, client, call.request);
@@ -83,7 +92,7 @@ export function noteCall(authors: Authors, client: string, call: TikvCall): void
       author.flashbackRange = { ...author.flashbackRange, commitTs: call.request.commitTs };
   } else if (call.method === "KvImport") {
     const { commitVersion: startVersion, mutations } = call.request;
-    notePrewrite(authors, client, { startVersion, mutations });
+    notePrewrite(authors, client, { startVersion, mutations, range: undefined });
     ensureAuthor(authors, client, startVersion).isIngestion = true;
   }
 }
@@ -145,10 +154,11 @@ function noteFlashback(
 function notePrewrite(
   authors: Authors,
   client: string,
-  request: Pick<PrewriteRequest, "startVersion" | "mutations">,
+  request: Pick<PrewriteRequest, "startVersion" | "mutations" | "range">,
 ): void {
-  const { startVersion, mutations } = request;
+  const { startVersion, mutations, range } = request;
   const author = ensureAuthor(authors, client, startVersion);
+  if (range !== undefined) author.deletedRange = { start: range.startKey, end: range.endKey };
   for (const { op, key, value, expiresAtMs } of mutations) {
     if (op === Op.CheckNotExists) continue;
     author.writes.set(key, { type: INTENT_TYPES.get(op) ?? "put", value, expiresAtMs });

@@ -102,6 +102,8 @@ function needsOf({ method, request }: TikvCall): Needs | undefined {
   if (method === "KvTxnHeartBeat") return forKeys(true, [request.primaryLock]);
   if (method === "KvCommit" || method === "KvBatchRollback") return forKeys(true, request.keys);
   if (method !== "KvPrewrite" && method !== "KvPessimisticLock") return undefined;
+  if (method === "KvPrewrite" && request.range !== undefined)
+    return { write: true, ranges: [[request.range.startKey, request.range.endKey]] };
   const secondaries = method === "KvPrewrite" ? request.secondaries : [];
   return forKeys(true, [
     request.primaryLock,

@@ -10,6 +10,7 @@ import type * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { IsolationLevel } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { firstOf } from "../base/collections.ts";
+import { reached } from "../cluster/coverage-points.ts";
 import { on, type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
 import { replicaChecker } from "./replicas.ts";
@@ -47,6 +48,8 @@ interface Answer {
   readonly found: ReadonlyMap<Key, Found>;
   /** The keys for which it reports a lock, and the transactions that hold them. */
   readonly locked: readonly kv.LockInfo[];
+  /** The number of further keys that it has only counted. */
+  readonly omitted?: number;
 }
 
 interface PastRead extends Pick<Answer, "method" | "covers"> {
@@ -102,7 +105,7 @@ export function checkRead(world: World, reader: Reader, call: TikvCall, reply: T
   if (covers === undefined) return skipped(world, READS, "the region's range is unknown");
   const isWrong = (key: Key, at: number): boolean =>
     "start" in covers
-      ? at >= request.limit ||
+      ? at >= Math.max(request.limit, request.countLimit) ||
         !inRange(encodeKey(key), covers.start, covers.end) ||
         (at > 0 && (request.reverse ? key >= keys[at - 1]! : key <= keys[at - 1]!))
       : !covers.includes(key);
@@ -114,7 +117,14 @@ export function checkRead(world: World, reader: Reader, call: TikvCall, reply: T
   const found = new Map<Key, Found>();
   for (const pair of response.pairs) if (pair.error === undefined) found.set(pair.key, pair);
   const isSampled = method === "KvScan" && request.sampleStep > 1;
-  checkAnswer(world, reader, { method, request, covers: isSampled ? keys : covers, found, locked });
+  const omitted = method === "KvScan" ? response.omitted : 0;
+  if (omitted > 0) reached(world, "store counts");
+  if (omitted > 0 && keys.length + omitted > request.countLimit) {
+    const text = `${reader.store} counts ${keys.length + omitted} keys, above the limit of a scan`;
+    return violated(world, READS, text, { nodes: [reader.store] });
+  }
+  const answer = { method, request, found, locked, omitted };
+  checkAnswer(world, reader, { ...answer, covers: isSampled ? keys : covers });
 }
 
 /** The encoded range for which a scan that returns `keys` claims to be complete. */
@@ -143,7 +153,7 @@ function scanned(
 }
 
 function checkAnswer(world: World, { store, issuedTs }: Reader, answer: Answer): void {
-  const { method, request, covers, found, locked } = answer;
+  const { method, request, covers, found, locked, omitted = 0 } = answer;
   const { context, version: ts } = request;
   const archive = archiveOf(world);
   const { resolvedLocks = [], committedLocks = [] } = context ?? {};
@@ -157,8 +167,21 @@ function checkAnswer(world: World, { store, issuedTs }: Reader, answer: Answer):
   };
   const keys =
     "start" in covers ? [...archive.within(covers).map(({ key }) => key), ...found.keys()] : covers;
+  /** The bounds of `omitted`. */
+  let [fewest, most] = [0, 0];
   for (const key of keys) {
     const pair = found.get(key);
+    if (omitted > 0 && pair === undefined && !locked.some((lock) => lock.key === key)) {
+      const mayBe = (isLive: boolean): boolean => {
+        const fits = (change: Change | undefined): boolean =>
+          (valueAt(change, ts) !== undefined) === isLive;
+        const inLocks = archive.prewrites(key, (startTs) => committedLocks.includes(startTs));
+        return archive.isUnknown(key) || archive.allows(key, window, fits) || inLocks.some(fits);
+      };
+      fewest += Number(!mayBe(false));
+      most += Number(mayBe(true));
+      continue;
+    }
     const accepts = (change: Change | undefined): boolean => agrees(world, request, pair, change);
     if (archive.allows(key, window, accepts) || locked.some((lock) => lock.key === key)) continue;
     if (archive.prewrites(key, (startTs) => committedLocks.includes(startTs)).some(accepts))
@@ -168,6 +191,10 @@ function checkAnswer(world: World, { store, issuedTs }: Reader, answer: Answer):
       continue;
     }
     const text = `${store} answers a ${method} at ${ts} with ${describeValue(pair?.value)} for ${describeKey(world, key, ts)}`;
+    return violated(world, READS, text, { nodes: [store], group: context?.regionId ?? 0 });
+  }
+  if (omitted < fewest || (omitted > most && archive.unknown.length === 0)) {
+    const text = `${store} counts ${omitted} keys beside the pairs of a scan at ${ts}, but there are ${fewest} to ${most}`;
     return violated(world, READS, text, { nodes: [store], group: context?.regionId ?? 0 });
   }
   passed(world, READS);

@@ -14,6 +14,7 @@ import {
   type Author,
   type Authors,
   type FlashbackRange,
+  intentOf,
   transactionAuthors,
   rawKeysOf,
   knownRawKeys,
@@ -214,9 +215,11 @@ function judgeVersion(
   if (author?.flashbackRange !== undefined) {
     return flashbackProblem(versions, i, value, author.flashbackRange.targetTs, safePoint);
   }
-  const intent = author?.writes.get(key);
+  const intent = author && intentOf(author, key);
   if (intent === undefined) return `${startTs} is committed, which never wrote here`;
-  if (type === "lock" && author?.deletedKeys?.has(key) === true) return undefined;
+  // The keys that a store has found by itself are not among the `deletedKeys`.
+  const mayBeErased = author!.deletedKeys?.has(key) === true || !author!.writes.has(key);
+  if (type === "lock" && mayBeErased) return undefined;
   if (intent.type !== type) return `${startTs} did a ${type}, and meant a ${intent.type}`;
   if (type === "put" && (value === undefined || !equalBytes(value, intent.value))) {
     return `${startTs} did not put the value that it meant to`;

@@ -91,6 +91,8 @@ export const COVERAGE_POINTS = {
   "old version removed": "the audit of records finds that GC has removed a version",
   "caught up by snapshot": "a replica that has data starts to restore a snapshot",
   "direct batch get served": "a store answers a batch get between two steps",
+  "store counts": "a store answers a scan with the number of its keys",
+  "store deletes a range": "a store finds the keys of a prewrite by itself",
   "direct scan served": "a store answers a scan between two steps",
   "direct get served": "a store answers a get between two steps",
   "stale read served": "a store serves a stale read before the faults end",

@@ -52,3 +52,4 @@ export { ORDERED_WRITES as W46 } from "./ordered-writes.ts";
 export { RUST_LOOKUPS as W47 } from "./rust-lookups.ts";
 export { COLLECTIONS as W48 } from "./collections/workload.ts";
 export { DEFECTIVE_CLIENTS as W49 } from "./defective-clients/workload.ts";
+export { RANGE_CALLS as W50 } from "./range-calls.ts";

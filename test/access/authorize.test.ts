@@ -139,6 +139,9 @@ test("a prewrite needs its primary and its secondaries, and a query all its task
   assert.ok(passed(rights, "KvPrewrite", prewrite));
   assert.not(passed(rights, "KvPrewrite", { ...prewrite, primaryLock: "b" }));
   assert.not(passed(rights, "KvPrewrite", { ...prewrite, secondaries: ["b"] }));
+  const upTo = (endKey: string) => ({ ...prewrite, range: { startKey: "a1", endKey } });
+  assert.ok(passed(rights, "KvPrewrite", upTo("b")));
+  assert.not(passed(rights, "KvPrewrite", upTo("b1")));
   const ranges = [{ start: "a1", end: "a2" }];
   assert.ok(passed(rights, "Coprocessor", { context: V2, ranges }));
   const tasks = [{ ranges: [{ start: "b1", end: "b2" }] }];

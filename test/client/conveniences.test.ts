@@ -19,19 +19,21 @@ async function keysOf(client: TxnClient, prefix: string): Promise<string[]> {
 
 test("deleteRange deletes a prefix in bounded transactions that a watch sees", async () => {
   await cluster.split("d/300");
-  await cluster.run(async (client) => {
+  await cluster.run(async (client, ports) => {
     await client.transaction(async (t) => {
       for (const key of ["d", "d0"]) await t.put(key, "stays");
       for (let i = 100; i < 700; i++) await t.put(`d/${i}`, "x");
     });
+    // The locks of the secondary keys would refuse the first chunk.
+    await ports.clock.sleep(500, undefined);
     const from = await client.timestamp();
     assert.is(await client.deleteRange({ prefix: "d/" }), 600);
     assert.equal(await keysOf(client, "d"), ["d", "d0"]);
     assert.is(text(await (await client.snapshot(from)).get("d/100")), "x");
     const sizes: number[] = [];
     for await (const { changes } of client.watch({ prefix: "d/", from }))
-      if (sizes.push(changes.filter(({ value }) => value === undefined).length) === 3) break;
-    assert.equal(sizes, [256, 256, 88]);
+      if (sizes.push(changes.filter(({ value }) => value === undefined).length) === 2) break;
+    assert.equal(sizes, [200, 400]);
     assert.is(await client.deleteRange({ prefix: "d/" }), 0);
   });
 });

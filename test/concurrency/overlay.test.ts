@@ -1,3 +1,4 @@
+import { fail } from "../../engine/base/assert.ts";
 import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
@@ -26,6 +27,7 @@ function viewOf(records: tree.Tree<Uint8Array>): KvView {
       if (found?.key.startsWith(prefix) !== true) return undefined;
       return { rest: found.key.slice(prefix.length) as Key, value: found.value };
     },
+    entries: () => fail("only write records are read in place"),
     cursor: (_, { lower, upper }) => {
       const inside = treeOfPairs(tree.entries(records, lower, upper));
       let at = tree.first(tree.empty<Uint8Array>());

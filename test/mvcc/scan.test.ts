@@ -95,6 +95,7 @@ function watched(view: KvView, looked: Bounds[]): KvView {
   return {
     get: (cf, key) => view.get(cf, key),
     first: (cf, prefix, rest, settles) => view.first(cf, prefix, rest, settles),
+    entries: (cf, bounds) => view.entries(cf, bounds),
     cursor: (cf, bounds) => {
       if (cf === "lock") looked.push(bounds);
       return view.cursor(cf, bounds);

@@ -1,7 +1,7 @@
 /** A view that counts the operations on it. */
 import type { Key } from "../../engine/base/bytes.ts";
 import type { ColumnFamily } from "../../engine/storage/types.ts";
-import type { Bounds, KvCursor, KvVersion, KvView } from "../../engine/storage/view.ts";
+import type { Bounds, Entries, KvCursor, KvVersion, KvView } from "../../engine/storage/view.ts";
 
 /** What a read cost. */
 export interface Cost {
@@ -31,6 +31,10 @@ export class CountingView implements KvView {
   ): KvVersion | undefined {
     this.cost.seeks += 1;
     return this.view.first(cf, prefix, rest, settles);
+  }
+
+  entries(cf: ColumnFamily, bounds: Bounds): Entries {
+    return this.view.entries(cf, bounds);
   }
 
   cursor(cf: ColumnFamily, bounds: Bounds): KvCursor {

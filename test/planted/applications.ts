@@ -105,9 +105,9 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
   bug(
     "N13",
     "deleteRange leaves the last key",
-    "client/txn/delete-range",
-    "[...last.key, 0]",
-    "last.key",
+    "client/txn/store-deletes",
+    "end: keyAfter(last) }",
+    "end: last }",
   ),
   bugsOf("Percolator", "applications")(
     "N20",

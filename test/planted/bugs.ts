@@ -34,6 +34,7 @@ import { BOUND_BUGS } from "./bounds.ts";
 import { BOOKKEEPING_BUGS } from "./bookkeeping.ts";
 import { OPERATION_BUGS } from "./operations.ts";
 import { REQUEST_PATH_BUGS } from "./request-path.ts";
+import { RANGE_CALL_BUGS } from "./range-calls.ts";
 import { READ_BUGS } from "./reads.ts";
 import { PROTOCOL_BUGS } from "./protocol.ts";
 import { COST_BUGS } from "./cost.ts";
@@ -292,6 +293,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   ...FEED_BUGS,
   ...PROTOCOL_BUGS,
   ...READ_BUGS,
+  ...RANGE_CALL_BUGS,
   ...REQUEST_PATH_BUGS,
   ...BURST_BUGS,
   ...OVERLOAD_BUGS,

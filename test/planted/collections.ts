@@ -152,7 +152,7 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
   bug(
     "IX15",
     "the count of an index ends after its first page",
-    "index-reads.ts",
+    "counts.ts",
     "if (!isFull) break;",
     "if (!isFull || count > 0) break;",
   ),

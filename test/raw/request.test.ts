@@ -161,7 +161,8 @@ test("a batch scan gives as many pairs as it is asked for", () => {
     next: () => void (at += 1),
     previous: () => void (at -= 1),
   };
-  const data = { get: () => undefined, first: () => undefined, cursor: () => cursor };
+  const entries = (): never => assert.unreachable("raw scans use a cursor") as never;
+  const data = { get: () => undefined, first: () => undefined, cursor: () => cursor, entries };
   const request = RawBatchScanRequest.make({ ranges: [KeyRange.make()], eachLimit: 2 ** 32 - 1 });
   const call = { method: "RawBatchScan", request } as const;
   const view = { data, mode: { ttlEnabled: false }, nowSeconds: 0 };

@@ -109,7 +109,7 @@ for (const [scenario, names] of REQUEST_PATH) {
 }
 
 const CALLERS =
-  /^(protocol-.*|coprocessor|plugins|flashbacks|ingestion|keyspaces|backups|br|permissions|etcd-watches|old-copies|unsafe-recovery|isolation)$/;
+  /^(protocol-.*|coprocessor|plugins|flashbacks|ingestion|keyspaces|backups|br|permissions|etcd-watches|old-copies|unsafe-recovery|isolation|range-calls)$/;
 
 /**
  * Under faults, few seeds of `backups` reach a restore that uploads. Only runs on the request path
@@ -154,6 +154,7 @@ const SOURCES: Readonly<Record<string, readonly CoveragePoint[]>> = {
   "power-loss": ["torn tail cut", "election lost", "vote refused", "log conflict truncated"],
   "full-disks": ["disk full", "write refused for want of room", "snapshot abandoned"],
   "change-feed": ["commit too early"],
+  "range-calls": ["store counts", "store deletes a range"],
   "protocol-transactions": ["commit without a lock", "own rollback met", "deadlock found"],
 };
 

@@ -50,6 +50,7 @@ const MECHANISMS: readonly (readonly [string, number, (run: Built) => boolean])[
   ["direct calls", 2, ({ scenario }) => scenario.workload.directCalls === true],
   ["dead clients' locks", 1, ({ scenario }) => scenario.workload.crashedWorkers !== undefined],
   ["collections", 2, ({ scenario }) => scenario.workload.collections !== undefined],
+  ["range calls", 1, ({ scenario }) => scenario.workload.rangeCallers !== undefined],
   ["lost timestamps", 1, ({ scenario }) => scenario.disaster === "lost-timestamps"],
   ["protected clients", 1, ({ scenario }) => scenario.workload.defectiveClients !== undefined],
 ];

@@ -3,7 +3,8 @@
  * timestamp, and whoever changes the definition waits until the oracle has passed that timestamp.
  * This file has the leases of one connection. See docs/design/045-collections.md.
  */
-import type { Key } from "../../base/bytes.ts";
+import { inRange, type Key } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import type { Backoff } from "./backoff.ts";
 
@@ -51,6 +52,10 @@ export class SchemaLeases {
   /** For the keys of a commit. A test that deletes all keys also deletes the definitions. */
   forget(writes: readonly (readonly [Key, unknown])[]): void {
     if (this.#byKey.size > 0) for (const [key] of writes) this.#byKey.delete(key);
+  }
+
+  forgetRange({ start, end }: KeyRange): void {
+    for (const key of this.#byKey.keys()) if (inRange(key, start, end)) this.#byKey.delete(key);
   }
 
   /** Makes `revoke` wait for a commit that relies on a lease. It must not reject. */

@@ -4,7 +4,7 @@ import type { KeyRange } from "../../base/range.ts";
 import type { Pair } from "../bytes.ts";
 import type { ReadOptions, ScanOptions, SnapshotOptions } from "../reads/snapshot.ts";
 import type { TxnClient } from "../txn/txn-client.ts";
-import { BATCH_KEYS, COUNT_KEYS, rangeAfter, type Reader } from "./batches.ts";
+import { BATCH_KEYS, rangeAfter, type Reader } from "./batches.ts";
 import { FetchSize } from "./fetch-size.ts";
 import type { IndexLayout } from "./layout.ts";
 import { type View, viewOf } from "./view.ts";
@@ -82,40 +82,6 @@ export async function pageOfIndex<Value>(
     if (!isFull) return { rows, last: undefined };
     if (pairs.length > left && rows.length === limit) return { rows, last };
   }
-}
-
-/** The number of rows of `scanIndex`, from the entries alone. */
-export async function countEntries(
-  from: Reader | TxnClient,
-  index: IndexLayout,
-  range: KeyRange,
-  options: Options = {},
-): Promise<number> {
-  const { reverse, limit = Infinity, pageSize = COUNT_KEYS } = options;
-  const view = await viewOf(from, { index, range }, options);
-  await view.confirm();
-  let count = 0;
-  for (let rest = range; count < limit;) {
-    const step = { reverse, pageSize, limit: Math.min(limit - count, pageSize) };
-    const { pairs, isFull } = await view.readBatch(rest, step);
-    for (const entry of pairs) if (!isOutdated(view, entry)) count += 1;
-    if (!isFull) break;
-    rest = rangeAfter(rest, pairs.at(-1)!.key, reverse);
-  }
-  return count;
-}
-
-/**
- * Whether the transaction has replaced the record of an entry in its snapshot by one without that
- * entry. The write could not delete the entry if it has read a newer record than the snapshot's.
- */
-function isOutdated(view: View, entry: Pair): boolean {
-  const { own, index } = view;
-  if (own === undefined || own.writes.size === 0 || own.writes.overrides(entry.key)) return false;
-  const record = index.recordOf(entry);
-  const { found, rest } = own.writes.lookUp([record]);
-  if (rest.length > 0) return false;
-  return !view.entriesOf(record, () => index.entriesOfPair(found.get(record))).has(entry.key);
 }
 
 /** Divides entries as `size` says at each moment. No entries give one empty part. */

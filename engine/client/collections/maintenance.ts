@@ -24,6 +24,7 @@ import { type Key, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Pair } from "../bytes.ts";
 import { ClientError } from "../errors.ts";
+import { deleteByStores } from "../txn/store-deletes.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
 import { auditRecords, changesEntries, staleEntries } from "./audit.ts";
@@ -33,7 +34,7 @@ import { type Duplicate, duplicatesError, MAX_NAMED_DUPLICATES } from "./errors.
 import type { IndexLayout, Layout } from "./layout.ts";
 import { clusterOf, pause, waitForLeases } from "./leases.ts";
 import { endedMark, isSameMark, isWritten, stillWritten, withMark } from "./marks.ts";
-import { countRecords } from "./records.ts";
+import { countRecords } from "./counts.ts";
 import { compareSample } from "./samples.ts";
 import { isComplete, type Mark, mismatchOf, newIndex, parseJson } from "./stored-index.ts";
 import { type StoredIndex, storedOf } from "./stored-index.ts";
@@ -132,7 +133,7 @@ class Maintenance {
     });
     await this.#waitForLeases();
     for (const range of [this.#layout.entriesOf(this.#name), this.#layout.notesOf(this.#name)])
-      await this.#remove(range, undefined, (_, pairs) => pairs.map(({ key }) => key));
+      await this.#removeAll(range);
     await this.#client.delete(this.#progressKey, this.#options);
   }
 
@@ -249,6 +250,21 @@ class Maintenance {
     const bytes = await this.#client.get(this.#progressKey, this.#step);
     const progress = bytes && (parseJson(bytes) as Progress);
     return state !== "ready" && progress?.id === id ? progress : undefined;
+  }
+
+  /** Deletes all keys of `range`, while the index is absent. */
+  #removeAll(range: KeyRange): Promise<number> {
+    const remove = async (t: Transaction, pairs: readonly Pair[]): Promise<number> => {
+      await this.#requireId(t, undefined);
+      for (const { key } of pairs) await t.delete(keyToBytes(key));
+      return pairs.length;
+    };
+    return deleteByStores(range, {
+      transact: (body, retry) => this.#client.transaction(body, retry),
+      options: this.#options,
+      inBatches: (rest) => inBatches(this.#client, rest, this.#options, remove),
+      accepts: (t) => this.#requireId(t, undefined).then(() => true),
+    });
   }
 
   /** Deletes the keys of `range` that `select` returns, and returns their number. */

@@ -8,7 +8,7 @@ import { inBatches, type Reader, stepOptions } from "./batches.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
 import type { IndexPlan, MigrateOptions, MigrationPlan } from "./migration-types.ts";
 import { ownRecords } from "./nesting.ts";
-import { countRecords } from "./records.ts";
+import { countRecords } from "./counts.ts";
 import { decodeDefinition, mismatchOf, type StoredIndex, storedOf } from "./stored-index.ts";
 
 /** What a pass over the records has found. */

@@ -11,7 +11,7 @@ import type { ReadOptions, ScanOptions, Snapshot, SnapshotOptions } from "../rea
 import type { Cluster } from "../routing/cluster.ts";
 import { inView } from "../txn/internal-options.ts";
 import type { TxnClient } from "../txn/txn-client.ts";
-import { getPairs } from "../txn/unconverted-reads.ts";
+import { countKeys, getPairs } from "../txn/unconverted-reads.ts";
 import type { Buffer } from "../writes/buffer.ts";
 import { type Batch, firstKey, isClient, isolated, isTransaction, readBatch } from "./batches.ts";
 import { type Reader, stepOptions } from "./batches.ts";
@@ -167,6 +167,10 @@ export class View {
 
   readBatch(range: KeyRange, options: ScanOptions): Promise<Batch> {
     return readBatch(this.#reader, range, { ...this.#inView, ...options });
+  }
+
+  countKeys(options: ScanOptions): Promise<number> {
+    return countKeys(this.#reader, { ...this.#inView, ...options });
   }
 
   async #accept(definition: Definition): Promise<void> {

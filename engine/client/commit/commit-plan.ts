@@ -1,6 +1,7 @@
 /** Decides under which start ts, primary and locks a transaction's writes are committed. */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import type { CommitCondition } from "../calls/schema-leases.ts";
 import type { Buffer, Write } from "../writes/buffer.ts";
@@ -12,7 +13,14 @@ import type { RetryLocks } from "./retry-locks.ts";
 import type { SerializableReads, Validate } from "./serializable.ts";
 import type { TransactionOptions } from "../writes/transaction-options.ts";
 
+/** All keys of the range are deleted, of which the buffer has only the first. */
+export interface DeletedRange extends KeyRange {
+  /** Their number. */
+  readonly keys: number;
+}
+
 export interface CommitPlan {
+  readonly deletion?: DeletedRange | undefined;
   readonly startTs: Timestamp;
   readonly primary: Key;
   readonly writes: readonly (readonly [Key, Write])[];
@@ -39,6 +47,8 @@ export interface Committing {
   readonly reads: ReadValidation | undefined;
   readonly serializable: SerializableReads | undefined;
   readonly conditions: CommitCondition[];
+  /** `txn/store-deletes.ts` sets it before the commit. */
+  deletion?: DeletedRange;
 }
 
 /**
@@ -63,6 +73,7 @@ export function planOf(
     startTs,
     primary,
     writes,
+    deletion: dependencies.deletion,
     ttlMs: heartbeat.startCommit(primary, writes.length, bytesOfWrites(writes)),
     asyncCommit: options.asyncCommit ?? true,
     onePhase: options.onePC ?? true,

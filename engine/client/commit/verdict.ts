@@ -45,6 +45,18 @@ export class Verdict {
     if (isDenied && !(backoff.sent.uncertain && (await this.#mayBeForgotten()))) throw error;
     if (!isDenied && !backoff.sent.reached) throw error;
     const isOpen = isDenied || backoff.sent.uncertain || error.reason === "cancelled";
+    return await this.#decide(backoff, error, isOpen);
+  }
+
+  /** As `of`, for a refusal that may not hold for another copy of the request. */
+  async afterRefusal(backoff: Backoff, error: ClientError): Promise<Timestamp> {
+    const isCertain = !backoff.sent.uncertain;
+    if (isCertain && (!backoff.sent.reached || isPermissionDenied(error.message))) throw error;
+    return await this.#decide(backoff, error, !isCertain && (await this.#mayBeForgotten()));
+  }
+
+  /** Rolls the primary back, unless that could not show the outcome. */
+  async #decide(backoff: Backoff, error: ClientError, isOpen: boolean): Promise<Timestamp> {
     const committedAt = isOpen ? undefined : await this.#revoke();
     if (committedAt === undefined) {
       const text = `the result of the commit is unknown: ${error.message}`;

@@ -26,6 +26,7 @@ import { describeLock, keyFailure } from "../locks/key-errors.ts";
 import { waitToRead } from "../locks/lock-waits.ts";
 import { CALL_RULES, SCAN_RULES } from "../options.ts";
 import { type Page, pageOf, type PageRequest, type RangeOptions, scan } from "../routing/paging.ts";
+import type { ScanReply } from "../routing/paging.ts";
 import type { Signal } from "../ports.ts";
 import { splitBatches, mapBatches, itself, sizeOfKey } from "../routing/batches.ts";
 import { readFromOf, type ReplicaOptions } from "../routing/reading.ts";
@@ -77,11 +78,7 @@ export const versionedOf = ({
 }: GetResponse): Versioned | undefined =>
   notFound ? undefined : withExpiry({ value: value as Bytes, commitTs }, expiresAtMs);
 
-interface PairsResponse {
-  readonly pairs: readonly KvPair[];
-  readonly error?: KeyError | undefined;
-  readonly hasMore?: boolean;
-}
+type PairsResponse = ScanReply & { readonly error?: KeyError | undefined };
 
 /** The data as of one timestamp. Made by `TxnClient.snapshot`. */
 export class Snapshot {
@@ -273,7 +270,7 @@ export class Snapshot {
 
   /** One page of a scan. */
   page(backoff: Backoff, request: PageRequest): Promise<Page> {
-    const { reverse, keysOnly: keyOnly } = request;
+    const { reverse, keysOnly: keyOnly, counting } = request;
     let options = this.#first;
     return pageOf(this.#cluster, backoff, request, async (located, startKey, endKey, limit) => {
       if (this.#mayBeFuture) await this.#checkPast(backoff);
@@ -287,15 +284,16 @@ export class Snapshot {
           reverse,
           keyOnly,
           version: this.timestamp,
-          pageBytes: TARGET_BYTES,
+          pageBytes: counting?.pageBytes ?? TARGET_BYTES,
+          countLimit: counting?.countLimit ?? 0,
         }),
       }));
       if (response === undefined) return undefined;
-      const { pairs, error, hasMore = false } = response;
+      const { pairs, error } = response;
       const errors = error === undefined ? errorsOf(pairs) : [error];
       if (errors.length === 0) {
         if (this.#mayBeCollected) await this.#checkKept(backoff);
-        return { pairs, hasMore };
+        return response;
       }
       await this.#clear(backoff, errors);
       options = REPEATABLE;

@@ -41,6 +41,14 @@ export interface PageRequest extends KeyRange {
   readonly keysOnly: boolean;
   /** Shared by the pages of one scan. */
   readonly sizer?: ReplySizer;
+  readonly counting?: Counting | undefined;
+}
+
+/** Asks a store to omit the pairs between a page's first and last. An older one returns them. */
+export interface Counting {
+  /** These bound the page, with its omitted pairs. */
+  readonly countLimit: number;
+  readonly pageBytes?: number;
 }
 
 /** The result of one request of a scan. */
@@ -49,17 +57,22 @@ export interface Page {
   readonly pairs: readonly Pair[];
   /** Where the next page begins (forwards) or ends (in reverse); undefined after the last. */
   readonly next: Key | undefined;
+  /** The number of pairs that the store has only counted. */
+  readonly omitted?: number | undefined;
 }
 
-interface ScanReply {
+export interface ScanReply {
   readonly pairs: readonly KvPair[];
   /** The store ended the page early because of its size. */
-  readonly hasMore: boolean;
+  readonly hasMore?: boolean;
+  readonly omitted?: number;
 }
 
 /** Pairs of a page where nobody says otherwise. */
 export const PAGE = 256;
 const MAX_PAGE = 2 ** 32 - 1;
+/** A store counts so many pairs in the time in which it would send one. */
+const COUNTED_PER_PAIR = 8;
 
 const PAGES = Symbol("pages");
 
@@ -113,11 +126,27 @@ export class Pages {
 
   /** The next page, which may be empty, or undefined at the end. */
   next(): Promise<readonly Pair[]> | undefined {
-    if (!this.#hasBegun) this.#begin();
-    if (this.#left <= 0) return undefined;
-    if (this.#rest !== undefined && !isEmptyRange(this.#rest)) return this.#read(this.#rest);
-    this.#observe?.(this.#range);
-    return undefined;
+    return this.#hasRest() ? this.#read(undefined, pairsOf) : undefined;
+  }
+
+  /** As `next`, but the page may omit pairs. */
+  nextCounted(counting: Counting): Promise<Page> | undefined {
+    return this.#hasRest() ? this.#read(counting, (page) => page) : undefined;
+  }
+
+  /** The number of the pairs that are left. */
+  async count(): Promise<number> {
+    let count = 0;
+    while (this.#hasRest()) {
+      // Stores count only forwards. Without a limit, the direction makes no difference.
+      if (this.#left === Infinity)
+        this.#rest = { ...this.#rest!, reverse: (this.#reverse = false) };
+      const countLimit = Math.min(this.#left, COUNTED_PER_PAIR * this.#rest!.limit, MAX_PAGE);
+      const { pairs, omitted = 0 } = await this.#read({ countLimit }, (page) => page);
+      if (pairs.length > 0) this.observeUpTo(pairs.at(-1)!.key);
+      count += pairs.length + omitted;
+    }
+    return count;
   }
 
   /** Call it before each pair of a page is given to the application. */
@@ -133,6 +162,14 @@ export class Pages {
         yield userPair(pair);
       }
     }
+  }
+
+  #hasRest(): boolean {
+    if (!this.#hasBegun) this.#begin();
+    if (this.#left <= 0) return false;
+    if (this.#rest !== undefined && !isEmptyRange(this.#rest)) return true;
+    this.#observe?.(this.#range);
+    return false;
   }
 
   #begin(): void {
@@ -153,16 +190,19 @@ export class Pages {
     this.#left = left;
   }
 
-  async #read(rest: PageRequest): Promise<readonly Pair[]> {
-    const left = this.#left;
-    const request = { ...rest, limit: Math.min(left, rest.limit) };
-    const { pairs, next } = await this.#cluster.trace("scan", undefined, () => this.#ask(request));
-    this.#left -= pairs.length;
+  async #read<T>(counting: Counting | undefined, resultOf: (page: Page) => T): Promise<T> {
+    const [rest, left] = [this.#rest!, this.#left];
+    const request = { ...rest, limit: Math.min(left, rest.limit), counting };
+    const page = await this.#cluster.trace("scan", undefined, () => this.#ask(request));
+    const { pairs, next, omitted = 0 } = page;
+    this.#left -= pairs.length + omitted;
     if (next === undefined) this.#rest = undefined;
     else this.#rest = rest.reverse ? { ...rest, end: next } : { ...rest, start: next };
-    return pairs.length > left ? pairs.slice(0, left) : pairs;
+    return resultOf(pairs.length > left ? { pairs: pairs.slice(0, left), next } : page);
   }
 }
+
+const pairsOf = ({ pairs }: Page): readonly Pair[] => pairs;
 
 const NO_KEYS = hullOf([]);
 
@@ -214,15 +254,15 @@ export async function pageOf(
       sizer.shrinkOrThrow(error, limit);
     }
     if (reply === undefined) continue;
-    const { pairs, hasMore } = reply;
+    const { pairs, hasMore, omitted } = reply;
     sizer.observe(pairs);
     const last = pairs.at(-1);
-    if (last !== undefined && (hasMore || pairs.length >= limit)) {
-      if (!reverse) return { pairs, next: keyAfter(last.key) };
+    if (last !== undefined && (hasMore === true || pairs.length >= limit)) {
+      if (!reverse) return { pairs, omitted, next: keyAfter(last.key) };
       // Below the start there is nothing; an empty one must not come to mean "no bound".
       return { pairs, next: last.key === request.start ? undefined : last.key };
     }
     const isLast = reverse ? start === request.start : end === request.end;
-    return { pairs, next: isLast ? undefined : reverse ? start : end };
+    return { pairs, omitted, next: isLast ? undefined : reverse ? start : end };
   }
 }

@@ -1,15 +1,21 @@
 /**
- * Deletes a range of transactional keys in ordinary transactions of bounded size. Snapshots,
- * watches, backups and grants therefore treat it as they treat any other deletes.
+ * Deletes a range of transactional keys in transactions of bounded size. Snapshots, watches,
+ * backups and grants therefore treat it as they treat any other deletes. The transactions here list
+ * their keys, for the parts that the stores do not delete by themselves (`store-deletes.ts`).
  */
+import { keyAfter, keyFromBytes } from "../../base/bytes.ts";
+import { isEmptyRange, type KeyRange } from "../../base/range.ts";
 import { isAbsent } from "../arguments.ts";
 import { commitInHalves } from "./bulk-writes.ts";
-import { type BytesLike, bytesOf, type KeyValue } from "../bytes.ts";
+import { type BytesLike, bytesOf } from "../bytes.ts";
 import { refuseIgnored } from "../delete-options.ts";
 import { afterEffects, ClientError } from "../errors.ts";
 import { DELETE_RANGE_RULES, type OptionChecker } from "../options.ts";
 import { type Body, mayPass, type RetryOptions } from "./retries.ts";
 import type { ScanOptions } from "../reads/snapshot.ts";
+import { rangeOf } from "../routing/paging.ts";
+import { CHUNK_BYTES, deleteByStores, type Remaining } from "./store-deletes.ts";
+import { scanOf, type Transact } from "./store-deletes.ts";
 import type { Transaction } from "./transaction.ts";
 
 /**
@@ -26,12 +32,8 @@ export interface DeleteRangeOptions extends RetryOptions {
 }
 
 const BATCH_KEYS = 256;
-/** Counts the values too, because a watch receives them as `previous`. */
-const BATCH_BYTES = 1 << 20;
 /** The holder of a lock may be a prewrite that waits for this batch, which no detector sees. */
 const BATCH_LOCK_WAIT_MS = 1000;
-
-type Transact = <T>(body: Body<T>, options: RetryOptions) => Promise<T>;
 
 interface Batch {
   readonly keys: readonly Uint8Array[];
@@ -45,16 +47,9 @@ export async function deleteRange(
   given: DeleteRangeOptions,
   transact: Transact,
 ): Promise<number> {
-  const range = rangeOf(checker, given);
+  const range = checkedRange(checker, given);
+  if (isEmptyRange(range)) return 0;
   const options = { ...given, isolation: given.isolation ?? "snapshot" };
-  // Stopping at today's last key ends the call although others keep appending.
-  const last = await transact(async (t): Promise<KeyValue | undefined> => {
-    for await (const pair of t.scan({ ...range, reverse: true, limit: 1, keysOnly: true }))
-      return pair;
-    return undefined;
-  }, options);
-  if (last === undefined) return 0;
-  const bounded = { ...range, end: Uint8Array.from([...last.key, 0]) };
   let hasCommitted = false;
   const inTurn: Transact = async (body, retry) => {
     try {
@@ -65,17 +60,25 @@ export async function deleteRange(
       throw hasCommitted ? afterEffects(error) : error;
     }
   };
-  let deleted = 0;
-  for (let after: Uint8Array | undefined, limit = BATCH_KEYS; ;) {
-    const batch: Batch & { count: number } = await deleteBatch(
-      { ...bounded, after, limit },
-      options,
-      inTurn,
-    );
-    deleted += batch.count;
-    if (batch.after === undefined) return deleted;
+  return await deleteByStores(range, {
+    transact,
+    options,
+    inBatches: (rest) => deleteBatches(rest, options, inTurn),
+  });
+}
+
+async function* deleteBatches(
+  range: Remaining,
+  options: RetryOptions,
+  transact: Transact,
+): AsyncGenerator<number, void, undefined> {
+  for (let limit = BATCH_KEYS; range.start < range.end;) {
+    const scan = { ...scanOf(range, options), limit };
+    const { keys, after, count } = await deleteBatch(scan, options, transact);
+    range.start = after === undefined ? range.end : keyAfter(keyFromBytes(after));
     // After large values, the next scan fetches few more than fit into a batch.
-    [after, limit] = [batch.after, Math.min(BATCH_KEYS, 2 * batch.keys.length)];
+    limit = Math.min(BATCH_KEYS, 2 * keys.length);
+    yield count;
   }
 }
 
@@ -113,7 +116,7 @@ async function listBatch(t: Transaction, scan: ScanOptions): Promise<Batch> {
   for await (const { key, value } of t.scan(scan)) {
     keys.push(key);
     bytes += key.length + value.length;
-    if (keys.length === scan.limit || bytes >= BATCH_BYTES) return { keys, after: key };
+    if (keys.length === scan.limit || bytes >= CHUNK_BYTES) return { keys, after: key };
   }
   return { keys, after: undefined };
 }
@@ -152,10 +155,10 @@ async function lockInBatch(
 }
 
 /** A missing or empty variable must not delete the whole database. */
-function rangeOf(checker: OptionChecker, options: DeleteRangeOptions): ScanOptions {
+function checkedRange(checker: OptionChecker, options: DeleteRangeOptions): KeyRange {
   refuseIgnored("deleteRange", options, DELETE_RANGE_RULES);
   checker.check(options, DELETE_RANGE_RULES);
-  const { prefix, start, end, timeoutMs } = options;
+  const { prefix, start, end } = options;
   const range = {
     prefix: bytesOf(prefix ?? ""),
     start: bytesOf(start ?? ""),
@@ -165,5 +168,5 @@ function rangeOf(checker: OptionChecker, options: DeleteRangeOptions): ScanOptio
     const text = 'deleteRange needs a prefix, or start and end; { start: "", end: "" } is all keys';
     throw new ClientError("misuse", text);
   }
-  return timeoutMs === undefined ? range : { ...range, timeoutMs };
+  return rangeOf(range);
 }

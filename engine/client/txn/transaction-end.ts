@@ -9,6 +9,7 @@ import { type Committing, planOf } from "../commit/commit-plan.ts";
 import { ClientError } from "../errors.ts";
 import { priorityOf } from "../options.ts";
 import { UndeterminedCommit } from "../commit/outcome.ts";
+import { RangeCommitter } from "../commit/range-commit.ts";
 import type { LockResolver } from "../locks/resolver.ts";
 import type { RetryLocks } from "../commit/retry-locks.ts";
 import type { WriteLocks } from "../writes/write-locks.ts";
@@ -72,15 +73,18 @@ export class TransactionEnd {
     }
     const held = retryLocks?.takeOver() === true ? retryLocks : undefined;
     const plan = planOf(this.#dependencies, writeLocks?.primary, held);
-    const { startTs, writes } = plan;
-    const committer = new Committer(this.#cluster, this.#resolver, plan);
+    const { startTs, writes, deletion } = plan;
+    const committer =
+      deletion === undefined
+        ? new Committer(this.#cluster, this.#resolver, plan)
+        : new RangeCommitter(this.#cluster, plan);
     const { clock, log } = this.#cluster.ports;
     const begunMs = clock.nowMs();
     try {
       held?.checkInserts(buffer);
       if (reads !== undefined) await reads.checkCommit(backoff);
       const { commitTs, how, rest } = await committer.commit(backoff);
-      const [keys, ms] = [writes.length, clock.nowMs() - begunMs];
+      const [keys, ms] = [deletion?.keys ?? writes.length, clock.nowMs() - begunMs];
       log?.({ message: "committed", startTs, commitTs, how, keys, ms });
       this.#continueWith(async (later) => {
         await rest(later);
@@ -109,6 +113,7 @@ export class TransactionEnd {
       throw error;
     } finally {
       this.#cluster.schemaLeases.forget(writes);
+      if (deletion !== undefined) this.#cluster.schemaLeases.forgetRange(deletion);
     }
   }
 

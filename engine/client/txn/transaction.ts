@@ -207,10 +207,9 @@ export class Transaction {
       const backoff = this.#backoff(options);
       writes ??= viewIn(options)?.writes ?? this.#buffer.copy();
       snapshot ??= await this.#snapshotNow(backoff, options);
-      // Each write may delete one of the snapshot's pairs.
-      const limit = Math.min(request.limit + writes.size, options.pageSize ?? PAGE);
-      const page = await snapshot.page(backoff, { ...request, limit });
-      const merged = writes.over(page, request, options.limit ?? Infinity);
+      const asked = writes.requestFor(request, options.pageSize ?? PAGE);
+      const page = await snapshot.page(backoff, asked);
+      const merged = writes.over(page, request, options.limit ?? Infinity, asked);
       this.#reads?.addRange(coveredBy(request, merged.next), writes);
       return merged;
     };

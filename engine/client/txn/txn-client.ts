@@ -177,7 +177,7 @@ export class TxnClient {
   }
 
   /**
-   * Deletes the keys of a range in ascending order, in transactions of at most 256 keys, and
+   * Deletes the keys of a range in ascending order, in transactions of at most 2,048 keys, and
    * returns their number. A conflict halves the transaction, and `attempts` applies to single keys.
    * `timeoutMs` applies to each step of each transaction. After an error, the earlier transactions
    * stay committed: call it again.

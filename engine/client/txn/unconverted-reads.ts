@@ -53,6 +53,19 @@ export function scanPages(
   return SCANS.includes(Reflect.get(reader, "scan")) ? pagesOf(reader.scan(options)) : undefined;
 }
 
+/** The number of pairs that a scan would return. */
+export async function countKeys(
+  reader: AnyReader,
+  options: ScanOptions & SnapshotOptions,
+): Promise<number> {
+  const scan = { ...options, keysOnly: true };
+  const pages = scanPages(reader, scan);
+  if (pages !== undefined) return await pages.count();
+  let count = 0;
+  for await (const _ of reader.scan(scan)) count += 1;
+  return count;
+}
+
 export const pairOf = (pair: KeyValue): Pair => ({
   expiresAtMs: 0,
   ...pair,

@@ -99,11 +99,27 @@ export class Buffer {
   }
 
   /**
-   * Applies the buffered writes to a page of the snapshot. The result ends early once it has
-   * `maxPairs`, or has grown by a page, so that a short scan does not pay for all writes.
+   * The page of the snapshot that a page of the transaction needs. A store counts only up to the
+   * next write, because the pairs around a write must be merged with it.
    */
-  over(page: Page, request: PageRequest, maxPairs: number): Page {
+  requestFor(request: PageRequest, pageSize: number): PageRequest {
+    // Each write may delete one of the snapshot's pairs.
+    const limit = Math.min(request.limit + this.#size, pageSize);
+    const written = request.counting && this.entries(request).next().value?.[0];
+    if (written === undefined) return { ...request, limit };
+    if (written > request.start && !request.reverse) return { ...request, end: written };
+    return { ...request, limit: Math.min(limit, Math.max(PAGE, this.#size)), counting: undefined };
+  }
+
+  /**
+   * Applies the buffered writes to the page of the snapshot that was `asked` for. The result ends
+   * early once it has `maxPairs`, or has grown by a page, so that a short scan does not pay for all
+   * writes.
+   */
+  over(page: Page, request: PageRequest, maxPairs: number, asked: PageRequest = request): Page {
     if (this.#size === 0) return page;
+    if (asked.counting !== undefined)
+      return asked.end === request.end ? page : { ...page, next: page.next ?? asked.end };
     const { reverse, keysOnly } = request;
     const limit = Math.min(maxPairs, page.pairs.length + Math.max(PAGE, request.limit));
     const pairs: Pair[] = [];

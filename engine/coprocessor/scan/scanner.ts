@@ -8,6 +8,7 @@ import { EMPTY_KEY, type Key, keyAfter } from "../../base/bytes.ts";
 import { descendingSuffix, SUFFIX_BYTES } from "../../base/memcomparable.ts";
 import { hullOf, type KeyRange } from "../../base/range.ts";
 import { afterVersions, encodeBound, keyOfVersion } from "../../mvcc/keys.ts";
+import { RECORD_WORK } from "../../mvcc/read/live-keys.ts";
 import { foundInLock, isReadable, type ReadOptions } from "../../mvcc/read/point.ts";
 import { MvccReader } from "../../mvcc/read/reader.ts";
 import { checksLocks, conflictOf, type Snapshot } from "../../mvcc/read/snapshot.ts";
@@ -24,7 +25,7 @@ import { TOMBSTONE } from "../../storage/table/types.ts";
 import { reject } from "../failure.ts";
 import { type Attempt, unlessMissed } from "./attempt.ts";
 import type { Pairs } from "./pairs.ts";
-import { RECORD_WORK, VersionFilter } from "./versions.ts";
+import { VersionFilter } from "./versions.ts";
 
 export interface ScanSource {
   readonly stack: Stack;

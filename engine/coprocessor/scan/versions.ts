@@ -5,6 +5,7 @@
 import { EMPTY_BYTES, type Key, keyFromRange } from "../../base/bytes.ts";
 import { SUFFIX_BYTES } from "../../base/memcomparable.ts";
 import { keyOfVersion, timestampOfVersion } from "../../mvcc/keys.ts";
+import { RECORD_WORK, SEEK_AFTER } from "../../mvcc/read/live-keys.ts";
 import type { ReadOptions } from "../../mvcc/read/point.ts";
 import type { MvccReader } from "../../mvcc/read/reader.ts";
 import { hasExpired, newerVersion, type Snapshot } from "../../mvcc/read/snapshot.ts";
@@ -15,10 +16,6 @@ import { EntrySink } from "../../storage/table/entry-sink.ts";
 import { reject } from "../failure.ts";
 import { Pairs } from "./pairs.ts";
 
-/** The cost of a record that is read in place, in the units of `ReadBudget`. */
-export const RECORD_WORK = 96;
-/** After this many old versions of one key, a seek is cheaper than reading on. */
-const SEEK_AFTER = 32;
 const PUT = 0x50;
 const DELETE = 0x44;
 const SHORT_VALUE = 0x76;

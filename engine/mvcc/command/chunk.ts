@@ -14,6 +14,7 @@ import { rangeOf } from "../keys.ts";
 import { scanLocks } from "../read/locks.ts";
 import { MvccReader, type RecordDamage } from "../read/reader.ts";
 import type { Lock } from "../record/lock.ts";
+import type { Refusal } from "../refusal.ts";
 
 /** About 32 KiB of operations. */
 export const LOCKS_AT_ONCE = 256;
@@ -27,6 +28,17 @@ export interface Chunk {
   readonly damage: RecordDamage | undefined;
   /** This is set for a range deletion, which latches no keys. */
   readonly deletion?: Deletion;
+  /** This is set for a prewrite with a range, which latches only the first of its keys. */
+  readonly search?: RangeSearch;
+}
+
+/** How far a prewrite has come with the keys of its range. */
+export interface RangeSearch {
+  /** Where it continues, and the size of the keys so far. Absent once it has ended. */
+  readonly from?: Key;
+  readonly bytes?: number;
+  /** Why the range cannot be deleted. */
+  readonly refusal?: Refusal | undefined;
 }
 
 /** A chunk of a range deletion reaches from `start` to the chunk's `next`. */

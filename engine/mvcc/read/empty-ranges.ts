@@ -103,7 +103,9 @@ export function withUnchanged(
 /** Adds a range that a scan at `readTs` has found empty, and that has not changed since. */
 export function withEmpty(state: EmptyRanges, found: KeyRange, readTs: Timestamp): EmptyRanges {
   const { ranges } = state;
-  const from = indexAfter(ranges, found.start);
+  const next = indexAfter(ranges, found.start);
+  // A long scan reports one range for each slice, and they must not use up the limit.
+  const from = ranges[next - 1]?.end === found.start ? next - 1 : next;
   const subranges: EmptyRange[] = [];
   let [at, to] = [found.start, from];
   const fillTo = (end: Key): void => {

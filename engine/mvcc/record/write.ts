@@ -130,6 +130,13 @@ export function isRewritten(record: Uint8Array): boolean {
   return record[at] === OVERLAPPED || record[at] === FENCE;
 }
 
+/** True if `bytes[start, end)` is a delete with no field. Avoids a full decode. */
+export function isPlainDelete(bytes: Uint8Array, start: number, end: number): boolean {
+  let at = start + 1;
+  while (at < end && bytes[at]! >= 0x80) at += 1;
+  return bytes[start] === DELETE && at + 1 === end;
+}
+
 /** True if `bytes[start, end)` is a valid put with no field but its value. Avoids a full decode. */
 export function isPlainPut(bytes: Uint8Array, start: number, end: number): boolean {
   let at = start + 1;
@@ -140,7 +147,7 @@ export function isPlainPut(bytes: Uint8Array, start: number, end: number): boole
   return at === end || (bytes[at] === SHORT_VALUE && end === at + 2 + bytes[at + 1]!);
 }
 
-const [PUT, SHORT_VALUE, OVERLAPPED, FENCE] = ["P", "v", "R", "F"].map((tag) => tag.charCodeAt(0));
+const [PUT, DELETE, SHORT_VALUE, OVERLAPPED, FENCE] = [..."PDvRF"].map((tag) => tag.charCodeAt(0));
 
 /** Decodes a write record. Its short value is a view of `bytes`. */
 export function decodeWrite(bytes: Uint8Array): DecodedWrite {

@@ -7,6 +7,7 @@ import {
   type MvccWrite,
   refuseCall,
 } from "../../mvcc/calls.ts";
+import { checkRangePrewrite } from "../../mvcc/command/range-prewrite.ts";
 import { expiryProblem } from "../../mvcc/expiry.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import { containsKey } from "../../region/descriptor.ts";
@@ -73,6 +74,9 @@ export function refuseInvalid(
     const detail = "file-based transactions (txn_file_chunks) are not supported";
     return refuseCall(method, { type: "invalid_request", detail });
   }
+  const malformed =
+    method === "KvPrewrite" && call.request.range && checkRangePrewrite(call.request);
+  if (malformed) return refuseCall(method, malformed);
   const locks = method === "KvPrewrite" || method === "KvPessimisticLock" || method === "KvFlush";
   if (!(locks || method === "KvImport") || footprint.type !== "keys") return undefined;
   const { mutations } = call.request;

@@ -5,6 +5,7 @@
 import { unreachable, assert } from "../../base/assert.ts";
 import { isPutOp } from "../../mvcc/expiry.ts";
 import { DiskFullOpt } from "../../protocol/gen/kvrpcpb.ts";
+import { keysPerMutation } from "../../protocol/sizes.ts";
 import {
   diskFull,
   type RegionError,
@@ -146,11 +147,10 @@ export function rejectWrite(turn: FlowTurn, write: IncomingWrite, error: RegionE
 
 function writeBytes(write: IncomingWrite): number {
   if (write.type === "raw") return sizeOf(write.proposal.commands);
+  const { method, request } = write.call;
   let bytes = 0;
-  for (const { key, value } of write.call.request.mutations) {
-    bytes += 64 + key.length + value.length;
-  }
-  return bytes;
+  for (const { key, value } of request.mutations) bytes += 64 + key.length + value.length;
+  return method === "KvPrewrite" ? bytes * keysPerMutation(request) : bytes;
 }
 
 /** The error for a write that cannot be queued, if any. */

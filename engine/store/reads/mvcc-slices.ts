@@ -2,6 +2,7 @@
 import { unreachable } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import { type MvccRead, refuseCall } from "../../mvcc/calls.ts";
+import { countData, isCount } from "../../mvcc/command/count.ts";
 import { batchGet, bufferBatchGet, get } from "../../mvcc/command/get.ts";
 import { infoWithin, keyWrittenBy } from "../../mvcc/command/inspect.ts";
 import { scanData, scanLock } from "../../mvcc/command/scan.ts";
@@ -50,16 +51,13 @@ export function mvccSlice(
     case "KvScan": {
       const emptyRanges = { known: input.snapshot.emptyRanges ?? [], found: [] };
       const progress: ScanProgress = { budget, seen: at.seen, rest: undefined, emptyRanges };
-      const limit = request.limit - at.count;
-      const { response } = scanData(
-        view,
-        { ...request, limit },
-        boundsOf(input),
-        progress,
-        oracleMs,
-      );
+      const counts = input.snapshot.mayCount && isCount(request);
+      const limit = (counts ? request.countLimit : request.limit) - at.count;
+      const response = counts
+        ? countData(view, request, boundsOf(input), limit, progress)
+        : scanData(view, { ...request, limit }, boundsOf(input), progress, oracleMs).response;
       const { rest, seen } = progress;
-      const count = at.count + response.pairs.length;
+      const count = at.count + response.pairs.length + response.omitted;
       const next = rest === undefined ? undefined : { ...at, rest, seen, count };
       return { fragment: { method, response }, next, emptyRanges: emptyRanges.found };
     }

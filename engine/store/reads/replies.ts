@@ -1,5 +1,6 @@
 /** The fragments of a reply that slices produce: their size, and how they are joined. */
 import { type KvPair, type LockInfo, MvccInfo } from "../../protocol/gen/kvrpcpb.ts";
+import type { ScanResponse } from "../../protocol/gen/kvrpcpb.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import { lockBytes, pairsBytes } from "../../protocol/sizes.ts";
 
@@ -52,7 +53,11 @@ export function joinFragments(fragments: ReplyFragments, hasMore: boolean): Tikv
     case "RawScan":
       return withFields(last, { kvs: all.flatMap(pairsOf), hasMore });
     case "KvScan":
-      return withFields(last, { pairs: all.flatMap(pairsOf), hasMore });
+      return withFields(last, {
+        pairs: all.flatMap(pairsOf),
+        hasMore: hasMore || last.response.hasMore,
+        omitted: all.reduce((sum, { response }) => sum + (response as ScanResponse).omitted, 0),
+      });
     case "RawBatchScan":
       return withFields(last, { kvs: all.flatMap(pairsOf) });
     case "RawBatchGet":

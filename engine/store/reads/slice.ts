@@ -16,7 +16,7 @@ export interface Position {
   readonly rest: KeyRange | undefined;
   /** Items returned from that range, which count towards its limit. */
   readonly count: number;
-  /** Keys that a sampling scan has found. */
+  /** Keys that a sampling scan has found, or the bytes that a counting one has. */
   readonly seen: number;
   /** The keys to read, once they have been sorted or found. */
   readonly keys: readonly Key[] | undefined;

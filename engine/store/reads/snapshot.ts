@@ -1,4 +1,5 @@
 /** The state of a region at one instant, which a read may keep over many steps. */
+import { allows } from "../../base/features.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Tree } from "../../base/tree.ts";
 import { withLocks } from "../../concurrency/overlay.ts";
@@ -29,6 +30,8 @@ export interface RegionSnapshot {
   readonly nowSeconds: number;
   /** The time by which transactional values expire for a read at `MAX_TIMESTAMP`. */
   readonly oracleMs: number;
+  /** Whether the feature level lets a scan count its keys. */
+  readonly mayCount?: boolean;
 }
 
 export function takeSnapshot(turn: ReadsTurn, replica: Replica, isMvcc: boolean): RegionSnapshot {
@@ -41,6 +44,7 @@ export function takeSnapshot(turn: ReadsTurn, replica: Replica, isMvcc: boolean)
     mode: turn.regionConfig.raw,
     nowSeconds: rawSeconds(turn),
     oracleMs: oracleTimeMs(turn),
+    mayCount: allows(turn.level, "range_calls"),
   };
 }
 

@@ -24,7 +24,7 @@ import { readForWrite } from "./budget.ts";
 import { type LedRegion, restToDelete, withDeleted } from "./deleted-ranges.ts";
 import { refusalOfDeletion } from "./other-kind.ts";
 import { end } from "./running.ts";
-import type { Running } from "./state.ts";
+import { type Running, runningOf } from "./state.ts";
 import { type SchedulerTurn, setRunning } from "./turn.ts";
 
 /**
@@ -42,11 +42,8 @@ export function findDeletedChunk(
   const { region, raft } = replica;
   const { ticket, from = region.startKey } = running;
   const range = within(rangeOf(request), { start: from, end: region.endKey });
-  if (!request.notifyOnly && !isEmptyRange(range)) {
-    if (!scheduler.deleting.some((one) => one.ticket === ticket))
-      scheduler.deleting = [...scheduler.deleting, { ticket, ...range, waiting: [] }];
-    if (awaitWrites(turn, ticket, range)) return undefined;
-  }
+  if (!request.notifyOnly && !isEmptyRange(range) && !closeForDeletion(turn, ticket, range))
+    return undefined;
   // Another leader may have written since an earlier slice of the scan.
   const earlier = running.skipped?.term === raft.term ? running.chunk : undefined;
   const resumed = { ...running, chunk: earlier };
@@ -111,6 +108,14 @@ export function noteDeletedChunk(
   scheduler.deleted = withDeleted(scheduler.deleted, ledRegionOf(replica), range);
 }
 
+/** Closes `range` to new writes. False if the deletion must wait for an earlier one. */
+export function closeForDeletion(turn: SchedulerTurn, ticket: Ticket, range: KeyRange): boolean {
+  const { scheduler } = turn;
+  if (!scheduler.deleting.some((one) => one.ticket === ticket))
+    scheduler.deleting = [...scheduler.deleting, { ticket, ...range, waiting: [] }];
+  return !awaitWrites(turn, ticket, range);
+}
+
 /** True if `deletion` must wait for a write to `range` that is not applied yet. */
 function awaitWrites({ scheduler }: SchedulerTurn, deletion: Ticket, range: KeyRange): boolean {
   const overlaps = (other: KeyRange): boolean => !isEmptyRange(within(other, range));
@@ -118,9 +123,17 @@ function awaitWrites({ scheduler }: SchedulerTurn, deletion: Ticket, range: KeyR
     operation.type === "delete_range"
       ? overlaps(operation)
       : inRange(operation.key, range.start, range.end);
+  // A prewrite with a range relies on what it has searched, so it shares its range with no other
+  // deletion. They take their turns in the order in which they have closed their ranges.
+  const isPrewrite = (ticket: Ticket): boolean =>
+    runningOf(scheduler, ticket)?.call.method === "KvPrewrite";
+  const own = scheduler.deleting.findIndex(({ ticket }) => ticket === deletion);
+  const excludes = (one: KeyRange & { readonly ticket: Ticket }, at: number): boolean =>
+    at < own && overlaps(one) && (isPrewrite(deletion) || isPrewrite(one.ticket));
   // A deletion that is no running write is an `UnsafeDestroyRange`.
   const write =
     idMap.values(scheduler.running).find(({ operations }) => operations.some(touches)) ??
+    scheduler.deleting.find(excludes) ??
     scheduler.deleting.find((one) => overlaps(one) && !idMap.has(scheduler.running, one.ticket));
   if (write === undefined) return false;
   const wait = { ticket: write.ticket, ...NO_KEYS, waiting: [deletion] };

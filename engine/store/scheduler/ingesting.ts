@@ -4,16 +4,24 @@
  */
 import { inRange, type Key } from "../../base/bytes.ts";
 import type { Ticket } from "../../base/ids.ts";
-import type { KeyRange } from "../../base/range.ts";
+import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { ImportResponse } from "../../protocol/gen/kvrpcpb.ts";
 import { type RegionError, serverIsBusy } from "../../region/errors.ts";
 import { type ApplyResult, reply } from "../../region/turn.ts";
+import { cancelScan } from "./budget.ts";
+import { runningOf } from "./state.ts";
 import type { SchedulerTurn } from "./turn.ts";
 
 const BACKOFF_MS = 20;
 
 /** The entry is proposed with the same ticket. */
-export function closeRange({ scheduler }: SchedulerTurn, ticket: Ticket, range: KeyRange): void {
+export function closeRange(turn: SchedulerTurn, ticket: Ticket, range: KeyRange): void {
+  const { scheduler } = turn;
+  // A prewrite that is searching a range would miss the versions in the part that it has passed.
+  for (const one of scheduler.deleting) {
+    const isPrewrite = runningOf(scheduler, one.ticket)?.call.method === "KvPrewrite";
+    if (isPrewrite && !isEmptyRange(within(one, range))) cancelScan(turn, one.ticket);
+  }
   scheduler.ingesting = [...scheduler.ingesting, { ticket, start: range.start, end: range.end }];
 }
 

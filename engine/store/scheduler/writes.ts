@@ -64,6 +64,7 @@ import { setRunning, type SchedulerTurn } from "./turn.ts";
 import { type Running, runningOf, withProgress } from "./state.ts";
 import { hasExclusiveWaiter, park, wakeWaiters } from "./lock-manager.ts";
 import { findChunk, readForWrite } from "./budget.ts";
+import { searchRange } from "./range-prewrite.ts";
 import { confirm, end, endDeletion, endWith, free } from "./running.ts";
 import { submitBatches, submitStaged } from "./proposals.ts";
 import { acquireLatches, hasLatches } from "../locks/latches.ts";
@@ -188,10 +189,11 @@ function evaluateCall(turn: SchedulerTurn, ticket: Ticket): void {
     else nextChunk(turn, running, replica);
   } else if (needsSyncedMaxTs(call) && !isSynced(turn, replica)) {
     endWith(turn, running, maxTimestampNotSynced());
+  } else if (call.method === "KvPrewrite" && call.request.range !== undefined) {
+    const searched = searchRange(turn, running, call.request, replica);
+    if (searched !== undefined) evaluateChunk(turn, searched, searched.chunk!, replica);
   } else if (!awaitDeletion(turn, ticket, running.chunk.keys)) {
-    const rejection = rejectionByIngestion(turn, running.chunk.keys);
-    if (rejection !== undefined) endWith(turn, running, rejection);
-    else evaluateChunk(turn, running, running.chunk, replica);
+    evaluateChunk(turn, running, running.chunk, replica);
   }
 }
 
@@ -256,6 +258,8 @@ function evaluateChunk(
   chunk: Chunk,
   replica: Replica,
 ): void {
+  const rejection = rejectionByIngestion(turn, chunk.keys);
+  if (rejection !== undefined) return endWith(turn, running, rejection);
   const bounds = { start: replica.region.startKey, end: replica.region.endKey };
   const { maxTs } = turn.timestamps.concurrency;
   const isAwaited = (key: Key): boolean => hasExclusiveWaiter(turn, key);

@@ -5,6 +5,7 @@ import { isAbsent, misuse, whole } from "../../../engine/client/arguments.ts";
 import { withExpiry } from "../../../engine/client/bytes.ts";
 import { checkIndex } from "../../../engine/client/collections/audit.ts";
 import { isClient, rangeAfter } from "../../../engine/client/collections/batches.ts";
+import { countEntries } from "../../../engine/client/collections/counts.ts";
 import * as reads from "../../../engine/client/collections/index-reads.ts";
 import type { IndexLayout } from "../../../engine/client/collections/layout.ts";
 import { buildIndex, dropIndex } from "../../../engine/client/collections/maintenance.ts";
@@ -112,7 +113,7 @@ export class Index<Elements, Key, Value> {
     options: SubspaceScanOptions<Elements> & SnapshotOptions = {},
   ): Promise<number> {
     const { range, rest } = scanOf(this.#format, options);
-    return await reads.countEntries(checked(from, "scan"), this.#index, range, rest);
+    return await countEntries(checked(from, "scan"), this.#index, range, rest);
   }
 
   /**

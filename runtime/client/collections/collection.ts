@@ -1,5 +1,7 @@
 /** Records under one prefix, whose writes keep their indexes right. */
 import { misuse } from "../../../engine/client/arguments.ts";
+import { clearRecords } from "../../../engine/client/collections/clear.ts";
+import { countRecords } from "../../../engine/client/collections/counts.ts";
 import { dropIndex } from "../../../engine/client/collections/maintenance.ts";
 import * as records from "../../../engine/client/collections/records.ts";
 import type { MaintenanceOptions } from "../../../engine/client/collections/types.ts";
@@ -74,14 +76,14 @@ export class Collection<Key, Value, Input = Value, Indexes = {}> extends Subspac
     ) as never;
   }
 
-  /** The number of records that `scan` would return with these options. It fetches only keys. */
+  /** The number of records that `scan` would return with these options. The stores count them. */
   async count(
     from: Transaction | Snapshot | TxnClient,
     options: SubspaceScanOptions<Key> & SnapshotOptions = {},
   ): Promise<number> {
     const { layout, format } = this.#declaration;
     const { range, rest } = scanOf(format, options);
-    return await records.countRecords(checked(from, "scan"), layout, range, rest);
+    return await countRecords(checked(from, "scan"), layout, range, rest);
   }
 
   /**
@@ -130,7 +132,7 @@ export class Collection<Key, Value, Input = Value, Indexes = {}> extends Subspac
     const { layout, format } = this.#declaration;
     const range = boundsOf(format, options, DELETE_RANGE_RULES);
     const { prefix: _prefix, start: _start, end: _end, ...retry } = options;
-    return await records.clearRecords(checked(to, "delete"), layout, range, retry);
+    return await clearRecords(checked(to, "delete"), layout, range, retry);
   }
 
   /** As `drop` of an index, also for one that this program does not declare. */

@@ -6,7 +6,9 @@ import { keyOfVersion } from "../../../engine/mvcc/keys.ts";
 import { Action, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
+import { reached } from "../../cluster/coverage-points.ts";
 import { blocks, timestampOf } from "./pending-commits.ts";
+import { rangePrewriteProblem } from "./range-prewrites.ts";
 import { groupRecord, type OpenRequest, publishedOf } from "./state.ts";
 import { protectedTs, type StoreStep, type Problem, verify, replicaIn } from "./step.ts";
 import type { Running } from "../../../engine/store/scheduler/state.ts";
@@ -87,7 +89,12 @@ function batchProblem({ call: { method, request }, operations }: Running): Probl
     : undefined;
 }
 
-function latchProblem({ after }: StoreStep, { ticket, call, operations }: Running): Problem {
+function latchProblem(step: StoreStep, write: Running): Problem {
+  const [{ after }, { ticket, call, operations }] = [step, write];
+  if (call.method === "KvPrewrite" && call.request.range !== undefined) {
+    reached(step.world, "store deletes a range");
+    return rangePrewriteProblem(step, write, call.request);
+  }
   // A flashback excludes other writers by closing the region.
   if (call.method === "KvPrepareFlashbackToVersion" || call.method === "KvFlashbackToVersion")
     return undefined;

@@ -1,7 +1,7 @@
 /** The transactions of the workload `collections`, in every way of committing and isolating. */
 import { keyFromBytes } from "../../../engine/base/bytes.ts";
+import { clearRecords } from "../../../engine/client/collections/clear.ts";
 import {
-  clearRecords,
   deleteRecord,
   insertRecord,
   putRecord,

@@ -34,21 +34,12 @@ export const stackView = (stack: Stack, tables: TableReader, budget?: ReadBudget
   new StackView(stack, tables, budget);
 
 /** The entries of a family, tombstones included. The caller must stay within `bounds`. */
-export function stackEntries(
+export const stackEntries = (
   stack: Stack,
   tables: TableReader,
   cf: ColumnFamily,
   bounds: Bounds,
-): MergeCursor {
-  const inputs = new StackView(stack, tables, undefined).inputs(cf, bounds);
-  const wanted = { start: bounds.lower, end: bounds.upper };
-  return new MergeCursor(
-    inputs.map(({ cursor, hidden }) => ({
-      cursor,
-      hidden: hidden.filter((range) => !isEmptyRange(within(range, wanted))),
-    })),
-  );
-}
+): MergeCursor => new StackView(stack, tables, undefined).entries(cf, bounds);
 
 class StackView implements KvView {
   private readonly stack: Stack;
@@ -92,6 +83,16 @@ class StackView implements KvView {
     const inputs = this.inputs(cf, bounds);
     if (this.budget !== undefined) return new BudgetedCursor(inputs, cf, bounds, this.budget);
     return new ViewCursor(inputs, bounds);
+  }
+
+  entries(cf: ColumnFamily, bounds: Bounds): MergeCursor {
+    const wanted = { start: bounds.lower, end: bounds.upper };
+    return new MergeCursor(
+      this.inputs(cf, bounds).map(({ cursor, hidden }) => ({
+        cursor,
+        hidden: hidden.filter((range) => !isEmptyRange(within(range, wanted))),
+      })),
+    );
   }
 
   isKnownToHold(cf: ColumnFamily, { lower, upper }: Bounds): boolean {

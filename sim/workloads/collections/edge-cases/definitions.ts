@@ -1,6 +1,6 @@
 /** Edge cases of the stored definition: other programs', missing ones, and overtaken changes. */
 import { keyToBytes } from "../../../../engine/base/bytes.ts";
-import { countEntries } from "../../../../engine/client/collections/index-reads.ts";
+import { countEntries } from "../../../../engine/client/collections/counts.ts";
 import type { Layout } from "../../../../engine/client/collections/layout.ts";
 import { buildIndex, dropIndex } from "../../../../engine/client/collections/maintenance.ts";
 import type { Transaction } from "../../../../engine/client/txn/transaction.ts";

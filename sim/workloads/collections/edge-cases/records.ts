@@ -1,14 +1,11 @@
 /** Edge cases of reads and writes: pages, batches, the order of calls, and their round trips. */
 import { type Key, keyFromBytes, keyToBytes } from "../../../../engine/base/bytes.ts";
 import { Ending } from "../../../../engine/client/calls/signals.ts";
-import { countEntries, pageOfIndex } from "../../../../engine/client/collections/index-reads.ts";
+import { clearRecords } from "../../../../engine/client/collections/clear.ts";
+import { countEntries, countRecords } from "../../../../engine/client/collections/counts.ts";
+import { pageOfIndex } from "../../../../engine/client/collections/index-reads.ts";
 import { buildIndex } from "../../../../engine/client/collections/maintenance.ts";
-import {
-  clearRecords,
-  countRecords,
-  deleteRecord,
-  insertRecord,
-} from "../../../../engine/client/collections/records.ts";
+import { deleteRecord, insertRecord } from "../../../../engine/client/collections/records.ts";
 import {
   observerOf,
   putRecord,

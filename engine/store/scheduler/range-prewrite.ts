@@ -1,0 +1,65 @@
+/**
+ * Searches the keys of a prewrite with a range (`mvcc/command/range-prewrite.ts`). It latches only
+ * its primary. The rest of its range is closed to other writes (`deleting.ts`), from the first
+ * slice of the search until its entry is applied.
+ */
+import { allows } from "../../base/features.ts";
+import { type KeyRange, within } from "../../base/range.ts";
+import * as tree from "../../base/tree.ts";
+import { type Chunk, wholeChunk } from "../../mvcc/calls.ts";
+import { chunkOfRangePrewrite } from "../../mvcc/command/range-prewrite.ts";
+import { decodeKey, rangeOf } from "../../mvcc/keys.ts";
+import { lockInfoOf, type Refusal } from "../../mvcc/refusal.ts";
+import type { PrewriteRequest } from "../../protocol/gen/kvrpcpb.ts";
+import type { Replica } from "../../region/replica.ts";
+import { suspendWrite } from "../reads/work.ts";
+import { readForWrite } from "./budget.ts";
+import { closeForDeletion } from "./deleting.ts";
+import type { Running } from "./state.ts";
+import { type SchedulerTurn, setRunning } from "./turn.ts";
+
+/** The write with all its keys in its chunk; undefined while it waits or searches. */
+export function searchRange(
+  turn: SchedulerTurn,
+  running: Running,
+  request: PrewriteRequest,
+  replica: Replica,
+): Running | undefined {
+  const { ticket, skipped, memoryLocks } = running;
+  const { term } = replica.raft;
+  const range = rangeOf(request.range!);
+  if (!closeForDeletion(turn, ticket, range)) return undefined;
+  // Another leader may have written since an earlier slice.
+  const earlier = skipped?.term === term ? running.chunk! : wholeChunk([range.start]);
+  const refusal = memoryLocks.length === 0 ? refusalOf(turn, replica, range) : undefined;
+  let chunk: Chunk | undefined = refusal ? { ...earlier, search: { refusal } } : earlier;
+  if (!isSearched(chunk))
+    chunk = readForWrite(turn, { ...running, chunk }, replica, "lock", (view, budget) =>
+      chunkOfRangePrewrite(view, budget, request, earlier),
+    );
+  if (chunk === undefined) return undefined;
+  const next = { ...running, chunk, skipped: { term, applied: 0, runs: skipped?.runs } };
+  if (isSearched(chunk)) return next;
+  setRunning(turn, next);
+  suspendWrite(turn, ticket);
+  return undefined;
+}
+
+const isSearched = ({ search }: Chunk): boolean =>
+  search !== undefined && search.from === undefined;
+
+/** What the search cannot see. It counts only if the primary shows that this is no repeat. */
+function refusalOf(turn: SchedulerTurn, { region }: Replica, range: KeyRange): Refusal | undefined {
+  if (!allows(turn.level, "range_calls"))
+    return { type: "invalid_request", detail: "a prewrite with a range needs feature level 12" };
+  if (within(range, { start: region.startKey, end: region.endKey }).end !== range.end)
+    return { type: "invalid_request", detail: "the range of a prewrite must lie in its region" };
+  // A commit that waits for the oracle has shown its locks, and is not in the log yet.
+  for (const [key, { lock }] of tree.entries(
+    turn.timestamps.concurrency.locks,
+    range.start,
+    range.end,
+  ))
+    return { type: "locked", info: lockInfoOf(lock, decodeKey(key)!) };
+  return undefined;
+}
