@@ -3,11 +3,18 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { is, match, not } from "uvu/assert";
 import { buildTag, LATEST_LEVEL } from "../../engine/base/features.ts";
+import { withMark } from "../../engine/client/collections/marks.ts";
+import {
+  decodeDefinition,
+  encodeDefinition,
+} from "../../engine/client/collections/stored-index.ts";
 import { Store } from "../../engine/protocol/gen/metapb.ts";
 import * as pd from "../../engine/protocol/gen/pdpb.ts";
 import { PD_SERVICE } from "../../engine/protocol/services.ts";
+import { codecs, collection, connectTxn } from "../../runtime/client/index.ts";
 import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import { suite } from "../harness.ts";
+import { ctlWith } from "./ctl-command.ts";
 import { eventually } from "./eventually.ts";
 import { startSmallCluster } from "./small-cluster.ts";
 
@@ -62,6 +69,38 @@ test("the problems of PD and of stores are listed, without their control charact
     not.match(out, "\x1b");
   } finally {
     client.close();
+    await cluster.stop();
+  }
+});
+
+test("an index that is marked or half built is named, with its keyspace", async () => {
+  const cluster = await startSmallCluster({
+    pd: { "replication.max-replicas": 1 },
+    tikv: { "storage.api-version": 2 },
+  });
+  const { client, close } = connectTxn(cluster.pd, { keyspace: "DEFAULT" });
+  try {
+    const byText = { key: ["string"], of: (text: string) => [text] as const } as const;
+    const types = {
+      key: ["integer"],
+      value: codecs.text,
+      indexes: { a: byText, b: byText },
+    } as const;
+    await collection("notes", types).put(client, [1], "");
+    const key = Buffer.from("\x02notes\0\xfe", "latin1");
+    const [a, b] = decodeDefinition("", (await client.get(key))!).indexes;
+    const indexes = [withMark(a!, "1", 1n), { ...b!, state: "building" as const }];
+    await client.put(key, encodeDefinition({ indexes }));
+    const ctl = ctlWith("--pd", cluster.pd);
+    let out = "";
+    await eventually("a complete search", async () =>
+      /index b(?![^]*not all)/.test((out = await ctl("health"))),
+    );
+    match(out, 'warning: index a of collection ["notes"] in keyspace DEFAULT is marked');
+    match(out, 'warning: index b of collection ["notes"] in keyspace DEFAULT is half built');
+    await ctl.says("collections --keyspace DEFAULT", / a .* marked\n.* b .* building\n/);
+  } finally {
+    close();
     await cluster.stop();
   }
 });
