@@ -3,28 +3,29 @@ import type { Key } from "../../base/bytes.ts";
 import type { Pair } from "../bytes.ts";
 import { ClientError } from "../errors.ts";
 import type { Pairs } from "../reads/internals.ts";
-import type { ReadOptions, Snapshot } from "../reads/snapshot.ts";
-import type { TxnClient } from "../txn/txn-client.ts";
+import type { ReadOptions } from "../reads/snapshot.ts";
 import { getPairs } from "../txn/unconverted-reads.ts";
-import { BATCH_KEYS, inBatches, isolated, readBatch, type Reader, stepOptions } from "./batches.ts";
+import { BATCH_KEYS, readBatch, type Reader, stepOptions } from "./batches.ts";
+import { EntryMemory } from "./entry-memory.ts";
 import type { Duplicate } from "./errors.ts";
 import { FetchSize } from "./fetch-size.ts";
 import type { IndexLayout } from "./layout.ts";
 import { internalsOf } from "./targets.ts";
-import type { IndexCheck, MaintenanceOptions } from "./types.ts";
 
 export interface RecordAudit {
   /** By the key of each missing entry, its record. */
   readonly missing: ReadonlyMap<Key, Pair>;
   readonly duplicates: readonly Duplicate[];
+  /** The key of a record, once for each of its entries that exists and points to it. */
+  readonly confirmed: readonly Key[];
 }
 
-/** The counts of `check`, and the first duplicates. */
-export interface IndexAudit extends Omit<IndexCheck, "duplicateRecords"> {
-  readonly listed: readonly Duplicate[];
+/** Throws if the codec or the index rejects the record. */
+export function wantedEntries(index: IndexLayout, { key, value }: Pair): ReadonlySet<Key> {
+  const { codec } = index.collection;
+  codec.checkKey(key);
+  return index.entriesOf(key, codec.decode(key, value));
 }
-
-const MAX_LISTED_DUPLICATES = 1000;
 
 export async function auditRecords(
   index: IndexLayout,
@@ -32,20 +33,19 @@ export async function auditRecords(
   records: readonly Pair[],
   options: ReadOptions,
 ): Promise<RecordAudit> {
-  const { codec } = index.collection;
-  const wanted = records.flatMap((record) => {
-    codec.checkKey(record.key);
-    const entries = index.entriesOf(record.key, codec.decode(record.key, record.value));
-    return Array.from(entries, (entry) => ({ entry, record }));
-  });
+  const wanted = records.flatMap((record) =>
+    Array.from(wantedEntries(index, record), (entry) => ({ entry, record })),
+  );
   const read = async (keys: readonly Key[]): Promise<Pairs> =>
     keys.length === 0 ? new Map() : await getPairs(reader, keys, options);
   const found = await read(wanted.map(({ entry }) => entry));
   const missing = new Map<Key, Pair>();
   const duplicates: Duplicate[] = [];
+  const confirmed: Key[] = [];
   for (const { entry, record } of wanted) {
     const pair = found.get(entry);
     let owner = pair && index.recordOf(pair);
+    if (owner === record.key) confirmed.push(owner);
     if (owner === record.key && pair?.expiresAtMs === record.expiresAtMs) continue;
     // A stale entry does not make its value taken.
     if (owner !== undefined && !index.entriesOfPair((await read([owner])).get(owner)).has(entry))
@@ -54,7 +54,7 @@ export async function auditRecords(
     if (owner === undefined || owner === record.key) missing.set(entry, record);
     else duplicates.push({ entry, record: record.key, owner });
   }
-  return { missing, duplicates };
+  return { missing, duplicates, confirmed };
 }
 
 /** The keys of those of `entries` that belong to no record. */
@@ -63,17 +63,24 @@ export async function staleEntries(
   reader: Reader,
   entries: readonly Pair[],
   options: ReadOptions,
+  memory: EntryMemory = new EntryMemory(),
 ): Promise<Key[]> {
   const stale: Key[] = [];
   const size = new FetchSize(internalsOf(reader).cluster, index.collection);
   for (let at = 0; at < entries.length;) {
     const part = entries.slice(at, (at += size.records));
     const keys = part.map((entry) => index.recordOf(entry));
-    const records = await getPairs(reader, keys, options);
+    const records = await getPairs(reader, keys, options, true);
     size.observe(records.values());
-    const wanted = new Map([...records].map(([key, pair]) => [key, index.entriesOfPair(pair)]));
-    for (const entry of part)
-      if (wanted.get(index.recordOf(entry))?.has(entry.key) !== true) stale.push(entry.key);
+    for (const [i, { key: entry }] of part.entries()) {
+      const record = records.get(keys[i]!);
+      // A record may change between two batches, so the memory needs to know its version.
+      const compute = (): ReadonlySet<Key> => index.entriesOfPair(record);
+      const isWanted = record?.commitTs
+        ? memory.has(`${record.commitTs} ${record.key}`, entry, compute)
+        : compute().has(entry);
+      if (!isWanted) stale.push(entry);
+    }
   }
   return stale;
 }
@@ -112,31 +119,4 @@ export async function isExact(
     if (error instanceof ClientError && error.reason === "misuse") return false;
     throw error;
   }
-}
-
-/** Each batch reads one snapshot, so concurrent writes through the collection count as nothing. */
-export async function checkIndex(
-  given: Snapshot | TxnClient,
-  index: IndexLayout,
-  { timeoutMs, signal, priority }: MaintenanceOptions = {},
-): Promise<IndexAudit> {
-  internalsOf(given);
-  const { collection } = index;
-  const from = isolated(given);
-  const options = { timeoutMs, signal, priority };
-  const retry = { ...options, isolation: "snapshot" } as const;
-  const counts = { missing: 0, stale: 0, duplicates: 0 };
-  const listed: Duplicate[] = [];
-  const audit = (reader: Reader, batch: readonly Pair[]) =>
-    auditRecords(index, reader, batch, options);
-  for await (const found of inBatches(from, { ...collection.records }, retry, audit, [index])) {
-    counts.missing += found.missing.size;
-    counts.duplicates += found.duplicates.length;
-    listed.push(...found.duplicates.slice(0, MAX_LISTED_DUPLICATES - listed.length));
-  }
-  const stale = (reader: Reader, batch: readonly Pair[]) =>
-    staleEntries(index, reader, batch, options);
-  for await (const keys of inBatches(from, { ...index.entries }, retry, stale))
-    counts.stale += keys.length;
-  return { ...counts, listed };
 }

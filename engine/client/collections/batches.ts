@@ -20,6 +20,14 @@ export interface Batch {
   readonly isFull: boolean;
 }
 
+/** Mutable: the rest of a range that is read in batches. */
+export interface Cursor {
+  start: Key;
+  readonly end: Key;
+  /** The number of pairs that the next batch asks for. */
+  limit?: number;
+}
+
 export const BATCH_KEYS = 256;
 /** A count decodes nothing, so larger pages save round trips without blocking the process. */
 export const COUNT_KEYS = 4096;
@@ -77,6 +85,16 @@ export async function firstKey(
   return (await readBatch(reader, range, { ...options, limit: 1, keysOnly: true })).pairs[0]?.key;
 }
 
+/** The part of `range` that ends with its last key. */
+export async function upToLastKey(
+  reader: Reader,
+  range: KeyRange,
+  options: ReadOptions,
+): Promise<KeyRange> {
+  const last = await firstKey(reader, range, { ...options, reverse: true });
+  return { start: range.start, end: last === undefined ? range.start : keyAfter(last) };
+}
+
 /**
  * Yields the result of `work` for each batch of a range, up to the key that is its last now. With a
  * client, each batch is a transaction, and a conflict halves it. Between two batches, the caller
@@ -85,7 +103,7 @@ export async function firstKey(
  */
 export async function* inBatches<Given extends Reader, Result>(
   from: Given | TxnClient,
-  range: { start: Key; readonly end: Key },
+  range: Cursor,
   options: RetryOptions,
   work: (reader: Given | Transaction, pairs: readonly Pair[]) => Promise<Result>,
   indexes: readonly IndexLayout[] = [],
@@ -93,23 +111,24 @@ export async function* inBatches<Given extends Reader, Result>(
   const run = <T>(retry: RetryOptions, body: (reader: Given | Transaction) => Promise<T>) =>
     isClient(from) ? from.transaction(body, retry) : body(from);
   const step = stepOptions(options);
-  const last = await run(options, (reader) => firstKey(reader, range, { ...step, reverse: true }));
-  const end = last === undefined ? range.start : keyAfter(last);
-  for (let limit = BATCH_KEYS, hasCommitted = false; range.start < end;) {
+  const { end } = await run(options, (reader) => upToLastKey(reader, range, step));
+  for (let hasCommitted = false; range.start < end;) {
+    const { limit = BATCH_KEYS } = range;
     const retry = limit > 1 ? { ...options, attempts: 1 } : options;
     const done = await run(retry, async (reader) => {
       const batch = await readBatch(reader, { ...range, end }, { ...step, limit });
-      const { pairs, isFull } = withFewEntries(batch, indexes);
+      const { pairs, isFull, entries } = withFewEntries(batch, indexes);
       return {
         result: await work(reader, pairs),
         next: isFull ? keyAfter(pairs.at(-1)!.key) : end,
+        fitting: fittingLike(pairs, entries),
       };
     }).catch((error: unknown) => {
       const mayHalve = mayPass(error) || error instanceof MessageTooLarge;
       if (!mayHalve || limit === 1 || !isClient(from))
         throw hasCommitted ? afterEffects(error) : error;
     });
-    limit = done ? Math.min(2 * limit, BATCH_KEYS) : Math.ceil(limit / 2);
+    range.limit = done ? Math.min(2 * limit, done.fitting) : Math.ceil(limit / 2);
     if (!done) continue;
     hasCommitted = true;
     range.start = done.next;
@@ -117,16 +136,27 @@ export async function* inBatches<Given extends Reader, Result>(
   }
 }
 
-export function withFewEntries(batch: Batch, indexes: readonly IndexLayout[]): Batch {
+/** How many such pairs fit into a batch. A scan for more would fetch the others again later. */
+function fittingLike(pairs: readonly Pair[], entries: number): number {
+  const bytes = pairs.reduce((sum, { value }) => sum + value.length, 0);
+  const share = Math.max(bytes / BATCH_BYTES, entries / BATCH_ENTRIES);
+  return share === 0 ? BATCH_KEYS : Math.min(BATCH_KEYS, Math.ceil(pairs.length / share));
+}
+
+/** The first pairs of `batch`, and the number of their entries from `ofEach`. */
+export function withFewEntries(
+  batch: Batch,
+  indexes: readonly IndexLayout[],
+): Batch & { readonly entries: number } {
   const several = indexes.filter(({ kind }) => kind === "ofEach");
   let entries = 0;
   for (const [i, record] of several.length === 0 ? [] : batch.pairs.entries()) {
-    if (entries >= BATCH_ENTRIES) return { pairs: batch.pairs.slice(0, i), isFull: true };
+    if (entries >= BATCH_ENTRIES) return { pairs: batch.pairs.slice(0, i), isFull: true, entries };
     try {
       for (const index of several) entries += index.entriesOfPair(record).size;
     } catch {
       // The work on the batch reports a record that the codec rejects.
     }
   }
-  return batch;
+  return { ...batch, entries };
 }

@@ -66,5 +66,5 @@ function isOutdated(view: View, entry: Pair): boolean {
   const record = index.recordOf(entry);
   const { found, rest } = own.writes.lookUp([record]);
   if (rest.length > 0) return false;
-  return !view.entriesOf(record, () => index.entriesOfPair(found.get(record))).has(entry.key);
+  return !view.hasEntry(record, entry.key, () => index.entriesOfPair(found.get(record)));
 }

@@ -109,7 +109,7 @@ async function rowsOf(
     if (record === undefined) continue;
     view.own?.writer.replaced.remember(key, record);
     const value = index.collection.codec.decode(key, record.value);
-    if (view.entriesOf(key, () => index.entriesOfStored(key, value)).has(entries[i]!.key)) {
+    if (view.hasEntry(key, entries[i]!.key, () => index.entriesOfStored(key, value))) {
       rows.push({ key, value, expiresAtMs: record.expiresAtMs });
       continue;
     }

@@ -4,7 +4,8 @@
  * **A build**
  * 1. registers the index as `building`, and waits for the leases, so that all writers maintain it;
  * 2. deletes stale entries;
- * 3. writes the missing entries in batches, each of which also stores its position;
+ * 3. writes the missing entries, and stores its position. A new index gets them in sorted runs
+ *    (`sorted-run.ts`). A repair, and a run that has failed, audit the records batch by batch;
  * 4. makes the index `ready`, and clears a mark that had ended before step 1 (`marks.ts`).
  *
  * Of several records with one unique value, only one can have the entry. The build stores a note of
@@ -20,7 +21,7 @@
  * 2. removes it from the definition, and waits again, so that nobody writes it;
  * 3. deletes the entries.
  */
-import { type Key, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
+import { type Key, keyAfter, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Pair } from "../bytes.ts";
 import { ClientError } from "../errors.ts";
@@ -28,22 +29,29 @@ import { deleteByStores } from "../txn/store-deletes.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
 import { auditRecords, changesEntries, staleEntries } from "./audit.ts";
-import { inBatches } from "./batches.ts";
+import { type Cursor, inBatches, upToLastKey } from "./batches.ts";
 import { changeIndex, type IndexChange } from "./definition.ts";
+import { EntryMemory } from "./entry-memory.ts";
 import { type Duplicate, duplicatesError, MAX_NAMED_DUPLICATES } from "./errors.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
 import { clusterOf, pause, waitForLeases } from "./leases.ts";
 import { endedMark, isSameMark, isWritten, stillWritten, withMark } from "./marks.ts";
 import { countRecords } from "./counts.ts";
 import { compareSample } from "./samples.ts";
+import { SortedRuns } from "./sorted-run.ts";
 import { isComplete, type Mark, mismatchOf, newIndex, parseJson } from "./stored-index.ts";
 import { type StoredIndex, storedOf } from "./stored-index.ts";
+import { type Survey, surveyIndex } from "./survey.ts";
 import { internalsOf } from "./targets.ts";
 import type { BuildOptions, BuildProgress, MaintenanceOptions } from "./types.ts";
 import { writerOf } from "./writer.ts";
 
 /** A build that follows another one of the same index takes over once that stands still so long. */
 const FOLLOW_MS = 250;
+/** After failed runs, a build audits up to 64 batches before it tries another run. */
+const MAX_DOUBLINGS = 6;
+
+type Duplicates = { readonly named: readonly Duplicate[]; readonly count: number };
 
 /** All records before the key `next`, which lacks the prefix, have their entries in index `id`. */
 type Progress = { readonly id: string; readonly next: string; readonly records: number };
@@ -94,11 +102,7 @@ class Maintenance {
     const stored = isComplete(registered) ? await this.#markIfWrong(index, registered) : registered;
     const ownMark = stored === registered ? ended : stored.spoiled;
     if (stored.state !== "ready" || stored !== registered) await this.#waitForLeases();
-    if ((await this.#progressOf(stored)) === undefined)
-      this.#counts.removed = await this.#remove(index.entries, stored.id, (t, entries) =>
-        staleEntries(index, t, entries, this.#step),
-      );
-    const { named, count } = await this.#fill(index, stored);
+    const { named, count } = await this.#makeExact(index, stored);
     const isRepair =
       stored.state === "ready" &&
       (ownMark !== undefined || this.#counts.added + this.#counts.removed > 0);
@@ -199,36 +203,92 @@ class Maintenance {
     return stored;
   }
 
-  async #fill(
-    index: IndexLayout,
-    stored: StoredIndex,
-  ): Promise<{ named: readonly Duplicate[]; count: number }> {
+  /**
+   * Steps 2 and 3. With few entries, fetching their records costs less than a survey, and most
+   * entries are missing.
+   */
+  async #makeExact(index: IndexLayout, stored: StoredIndex): Promise<Duplicates> {
+    const count = (range: KeyRange) => countRecords(this.#client, this.#layout, range, this.#step);
+    const isResumed = (await this.#progressOf(stored)) !== undefined;
+    const entries = isResumed ? 0 : await count(index.entries);
+    if (entries > 0 || this.#onProgress !== undefined)
+      this.#total = await count(this.#layout.records);
+    const survey = 2 * entries > this.#total ? await this.#survey(index) : undefined;
+    const isSuspect = survey === undefined ? () => true : survey.isSuspect;
+    const memory = new EntryMemory();
+    if (entries > 0 && isSuspect !== undefined)
+      this.#counts.removed = await this.#remove(index.entries, stored.id, (t, batch) =>
+        staleEntries(index, t, batch.filter(isSuspect), this.#step, memory),
+      );
+    if (survey !== undefined && survey.missing + survey.duplicates === 0)
+      return { named: [], count: 0 };
+    this.#counts.records = 0;
+    const isSorted = survey === undefined && stored.state === "building";
+    return await this.#fill(index, stored, isSorted);
+  }
+
+  #survey(index: IndexLayout): Promise<Survey> {
+    return surveyIndex(this.#client, index, this.#step, (records) => {
+      this.#counts.records = records;
+      this.#report();
+    });
+  }
+
+  async #fill(index: IndexLayout, stored: StoredIndex, isSorted: boolean): Promise<Duplicates> {
     const { id, state } = stored;
     const counts = this.#counts;
-    const range = { ...this.#layout.records };
+    const { start } = this.#layout.records;
+    // Later records come from writers that maintain the index.
+    const snapshot = await this.#client.snapshot(undefined, this.#step);
+    const range: Cursor = await upToLastKey(snapshot, this.#layout.records, this.#step);
     const found = { named: [] as Duplicate[], count: 0 };
-    const fill = async (t: Transaction, batch: readonly Pair[]) => {
+    const save = async (t: Transaction, end: Key, records: number): Promise<void> => {
+      if (state !== "building" || found.count > 0) return;
+      const progress: Progress = { id, next: end.slice(start.length), records };
+      await t.put(this.#progressKey, JSON.stringify(progress));
+    };
+    const advance = async (records: number): Promise<void> => {
+      counts.records = records;
+      this.#report();
+      if (found.count === 0) await this.#follow(stored, range);
+    };
+    const audit = async (t: Transaction, batch: readonly Pair[]) => {
       await this.#requireId(t, id);
       const { missing, duplicates } = await auditRecords(index, t, batch, this.#step);
       for (const [entry, record] of missing) await writerOf(t).putEntry(index, entry, record);
       for (const { entry } of duplicates)
         await t.put(keyToBytes(index.noteOf(entry)), String(t.startTs));
       const records = counts.records + batch.length;
-      const last = batch.at(-1)?.key.slice(this.#layout.records.start.length);
-      if (state === "building" && last !== undefined && found.count + duplicates.length === 0)
-        await t.put(this.#progressKey, JSON.stringify({ id, next: `${last}\0`, records }));
+      if (batch.length > 0 && duplicates.length === 0)
+        await save(t, keyAfter(batch.at(-1)!.key), records);
       return { records, added: missing.size, duplicates };
     };
-    if (this.#onProgress !== undefined)
-      this.#total = await countRecords(this.#client, this.#layout, range, this.#step);
+    /** Audits at least the records before `end`, and at least so many batches. */
+    const auditUpTo = async (end: Key, batches: number): Promise<void> => {
+      for await (const batch of inBatches(this.#client, range, this.#options, audit, [index])) {
+        counts.added += batch.added;
+        found.named.push(...batch.duplicates.slice(0, MAX_NAMED_DUPLICATES - found.named.length));
+        found.count += batch.duplicates.length;
+        await advance(batch.records);
+        if (--batches <= 0 && range.start >= end) return;
+      }
+      range.start = range.end;
+    };
     await this.#follow(stored, range);
-    for await (const batch of inBatches(this.#client, range, this.#options, fill, [index])) {
-      counts.records = batch.records;
-      counts.added += batch.added;
-      found.named.push(...batch.duplicates.slice(0, MAX_NAMED_DUPLICATES - found.named.length));
-      found.count += batch.duplicates.length;
-      this.#report();
-      if (found.count === 0) await this.#follow(stored, range);
+    if (!isSorted) await auditUpTo(range.end, 0);
+    const runs = new SortedRuns(this.#client, index, this.#options);
+    for (let failures = 0; range.start < range.end;) {
+      const run = await runs.write(range, async (t, end) => {
+        await this.#requireId(t, id);
+        if (end !== undefined) await save(t, end.next, counts.records + end.records);
+      });
+      counts.added += run.added;
+      if (run.isComplete) {
+        failures = 0;
+        range.start = run.next;
+        await advance(counts.records + run.records);
+        // While runs keep failing, ever fewer are tried.
+      } else await auditUpTo(run.next, 2 ** Math.min(failures++, MAX_DOUBLINGS));
     }
     return found;
   }

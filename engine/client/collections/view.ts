@@ -17,6 +17,7 @@ import { type Batch, firstKey, isClient, isolated, isTransaction, readBatch } fr
 import { type Reader, stepOptions } from "./batches.ts";
 import { cachedDefinition, type Definition, exactWithoutDefinition } from "./definition.ts";
 import { mayBeDeleted, predates, readDefinition } from "./definition.ts";
+import { EntryMemory } from "./entry-memory.ts";
 import { callBuild, notedError, spoiledError } from "./errors.ts";
 import { checkFunction, checkSuspect, hasPassed } from "./function-check.ts";
 import type { IndexLayout } from "./layout.ts";
@@ -24,9 +25,6 @@ import type { Check, Suspect } from "./samples.ts";
 import { isComplete, mismatchOf, type StoredIndex, storedOf } from "./stored-index.ts";
 import { internalsOf } from "./targets.ts";
 import { type Writer, writerOf } from "./writer.ts";
-
-/** Bounds the keys of the entries that a view remembers. */
-const MAX_REMEMBERED_BYTES = 4 << 20;
 
 /** A transaction at the moment of the call. */
 interface OwnState {
@@ -77,9 +75,7 @@ export class View {
   readonly #options: ReadOptions;
   /** The options for the reads of entries and records. */
   readonly #inView: ReadOptions;
-  /** By the key of their record. */
-  readonly #entries = new Map<Key, ReadonlySet<Key>>();
-  #entryBytes = 0;
+  readonly #entries = new EntryMemory();
   /** The cached definition that has allowed the read, until `confirm`. */
   #unconfirmed: Definition | undefined;
 
@@ -126,20 +122,9 @@ export class View {
     await this.#accept(await this.#readDefinition());
   }
 
-  /**
-   * The entries of `record`, which `compute` returns. A read meets a record once for each of its
-   * entries, so computing them each time would take the square of their number.
-   */
-  entriesOf(record: Key, compute: () => ReadonlySet<Key>): ReadonlySet<Key> {
-    const known = this.#entries.get(record);
-    if (known !== undefined) return known;
-    const entries = compute();
-    if (entries.size > 1 && this.#entryBytes < MAX_REMEMBERED_BYTES) {
-      this.#entries.set(record, entries);
-      this.#entryBytes += record.length;
-      for (const entry of entries) this.#entryBytes += entry.length;
-    }
-    return entries;
+  /** Whether `entry` is among those of `record`, which `compute` returns. */
+  hasEntry(record: Key, entry: Key, compute: () => ReadonlySet<Key>): boolean {
+    return this.#entries.has(record, entry, compute);
   }
 
   /** Throws `refused` if the index may lack a record. A lookup that finds none must call this. */

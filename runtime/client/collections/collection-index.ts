@@ -3,7 +3,7 @@ import { keyFromBytes } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
 import { isAbsent, misuse, whole } from "../../../engine/client/arguments.ts";
 import { withExpiry } from "../../../engine/client/bytes.ts";
-import { checkIndex } from "../../../engine/client/collections/audit.ts";
+import { checkIndex } from "../../../engine/client/collections/survey.ts";
 import { isClient, rangeAfter } from "../../../engine/client/collections/batches.ts";
 import { countEntries } from "../../../engine/client/collections/counts.ts";
 import * as reads from "../../../engine/client/collections/index-reads.ts";

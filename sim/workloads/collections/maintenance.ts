@@ -1,6 +1,6 @@
 /** Builds, drops, checks and wipes of the workload `collections`. */
 import { keyToBytes, type Key } from "../../../engine/base/bytes.ts";
-import { checkIndex } from "../../../engine/client/collections/audit.ts";
+import { checkIndex } from "../../../engine/client/collections/survey.ts";
 import { buildIndex, dropIndex } from "../../../engine/client/collections/maintenance.ts";
 import { pickNamed } from "../../base/decisions/choices.ts";
 import { LEASE } from "../../checkers/collections/calls.ts";

@@ -1,6 +1,6 @@
 /** A collection that one operation has for itself, so that it knows every answer in advance. */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
-import { checkIndex } from "../../../engine/client/collections/audit.ts";
+import { checkIndex } from "../../../engine/client/collections/survey.ts";
 import { getByIndex, scanIndex } from "../../../engine/client/collections/index-reads.ts";
 import type { Layout } from "../../../engine/client/collections/layout.ts";
 import { buildIndex } from "../../../engine/client/collections/maintenance.ts";
