@@ -24,8 +24,8 @@
 import { type Key, keyAfter, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Pair } from "../bytes.ts";
-import { ClientError } from "../errors.ts";
 import { deleteByStores } from "../txn/store-deletes.ts";
+import { afterEffects, ClientError } from "../errors.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
 import { auditRecords, changesEntries, staleEntries } from "./audit.ts";
@@ -38,7 +38,7 @@ import { clusterOf, pause, waitForLeases } from "./leases.ts";
 import { endedMark, isSameMark, isWritten, stillWritten, withMark } from "./marks.ts";
 import { countRecords } from "./counts.ts";
 import { compareSample } from "./samples.ts";
-import { SortedRuns } from "./sorted-run.ts";
+import { type Prepare, SortedRuns } from "./sorted-run.ts";
 import { isComplete, type Mark, mismatchOf, newIndex, parseJson } from "./stored-index.ts";
 import { type StoredIndex, storedOf } from "./stored-index.ts";
 import { type Survey, surveyIndex } from "./survey.ts";
@@ -48,7 +48,7 @@ import { writerOf } from "./writer.ts";
 
 /** A build that follows another one of the same index takes over once that stands still so long. */
 const FOLLOW_MS = 250;
-/** After failed runs, a build audits up to 64 batches before it tries another run. */
+/** While runs keep failing, a build audits ever more batches between them, up to 64. */
 const MAX_DOUBLINGS = 6;
 
 type Duplicates = { readonly named: readonly Duplicate[]; readonly count: number };
@@ -276,18 +276,20 @@ class Maintenance {
     };
     await this.#follow(stored, range);
     if (!isSorted) await auditUpTo(range.end, 0);
+    const prepare: Prepare = async (t, end) => {
+      await this.#requireId(t, id);
+      if (end !== undefined) await save(t, end.next, counts.records + end.records);
+    };
     const runs = new SortedRuns(this.#client, index, this.#options);
     for (let failures = 0; range.start < range.end;) {
-      const run = await runs.write(range, async (t, end) => {
-        await this.#requireId(t, id);
-        if (end !== undefined) await save(t, end.next, counts.records + end.records);
+      const run = await runs.write(range, prepare).catch((error: unknown) => {
+        throw afterEffects(error);
       });
       counts.added += run.added;
       if (run.isComplete) {
         failures = 0;
         range.start = run.next;
         await advance(counts.records + run.records);
-        // While runs keep failing, ever fewer are tried.
       } else await auditUpTo(run.next, 2 ** Math.min(failures++, MAX_DOUBLINGS));
     }
     return found;

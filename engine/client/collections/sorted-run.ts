@@ -75,7 +75,11 @@ export class SortedRuns {
     const begin = (): Promise<Transaction> => this.#client.begin(this.#options);
     // Such a transaction holds nothing before its commit, so an unused one needs no rollback.
     const transactions = await Promise.all(Array.from({ length: count }, begin));
-    const { entries, timestamp, ...end } = await this.#read(range, count * COMMIT_BYTES);
+    const read = await this.#read(range, count * COMMIT_BYTES).catch((error: unknown) => {
+      if (!mayPass(error)) throw error;
+    });
+    if (read === undefined) return { next: range.start, records: 0, added: 0, isComplete: false };
+    const { entries, timestamp, ...end } = read;
     entries.sort((a, b) => (a.key < b.key ? -1 : Number(a.key > b.key)));
     let isComplete = entries.every(({ key }, i) => key !== entries[i + 1]?.key);
     const parts = partsOf(entries, count);
