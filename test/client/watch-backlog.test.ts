@@ -3,7 +3,11 @@ import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { Backoff } from "../../engine/client/calls/backoff.ts";
 import { Cluster, REPEATABLE } from "../../engine/client/routing/cluster.ts";
+import { Backlog } from "../../engine/client/feed/backlog.ts";
+import { BacklogBudget } from "../../engine/client/feed/backlog-budget.ts";
+import { Watches } from "../../engine/client/feed/watch.ts";
 import type { Ports } from "../../engine/client/ports.ts";
+import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { CommitRequest, Mutation, PrewriteRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../harness.ts";
 import { SimulatedCluster } from "./simulated.ts";
@@ -49,6 +53,63 @@ test("a backlog of many buffers is received at most twice", async () => {
     assert.ok(received.values <= 2 * keys.length, `${received.values} values were received`);
   });
 });
+
+test("watches share their memory, and unread ones neither keep it nor starve the others", async () => {
+  const [WATCHES, UNREAD, BUDGET_BYTES] = [12, 9, 1 << 20];
+  const large = new Uint8Array(30_000);
+  await new SimulatedCluster("budget", 1).run(async (txn, ports) => {
+    const from = await txn.timestamp();
+    const keys = Array.from({ length: 24 }, (_, i) => `k${(i * 7) % 24}`);
+    for (const key of keys) await txn.put(key, large);
+    const cluster = new Cluster(ports, ["pd1:2379"], "transactional");
+    const client = new TxnClient(cluster, new Watches(cluster, BUDGET_BYTES));
+    const watches = Array.from({ length: WATCHES }, () => ({
+      events: client.watch({ from }),
+      seen: [] as string[],
+    }));
+    const readUpTo =
+      (count: number) =>
+      async ({ events, seen }: (typeof watches)[number]) => {
+        while (seen.length < count)
+          seen.push(Buffer.from((await events.next()).value!.changes[0]!.key).toString());
+      };
+    const backlogs = new Set<Backlog>();
+    let peakBytes = 0;
+    const add = Reflect.get(Backlog.prototype, "add");
+    Backlog.prototype.add = function (...given) {
+      add.apply(this, given);
+      peakBytes = Math.max(
+        peakBytes,
+        [...backlogs.add(this)].reduce((sum, one) => sum + one.bytes, 0),
+      );
+    };
+    try {
+      // These stop within a later pass, so they have all turns.
+      await Promise.all(watches.slice(0, UNREAD).map(readUpTo(3)));
+      await Promise.all(watches.slice(UNREAD).map(readUpTo(keys.length)));
+      await Promise.all(watches.map(readUpTo(keys.length)));
+    } finally {
+      Backlog.prototype.add = add;
+    }
+    for (const { seen } of watches) assert.equal(seen, keys);
+    // The budget is checked after each message, which may have all values.
+    assert.ok(peakBytes < 2 * BUDGET_BYTES, `the backlogs had ${peakBytes} bytes`);
+  });
+});
+
+test("a waiting watch gets the turn of one that ends, or that has had it for two seconds", () =>
+  new SimulatedCluster("turns", 1).run(async (_, ports) => {
+    const budget = new BacklogBudget(ports, 1 << 20);
+    const claims = Array.from({ length: 11 }, () => budget.claim(0, () => 0));
+    const startMs = ports.clock.nowMs();
+    const waits = claims.map(async (claim, i) => {
+      await budget.beginPass(claim, i === 10 ? 1000 : 30_000, undefined);
+      return Math.round((ports.clock.nowMs() - startMs) / 500) * 500;
+    });
+    await ports.clock.sleep(500, undefined);
+    budget.endPasses(claims[3]!);
+    assert.equal((await Promise.all(waits)).slice(7), [0, 500, 2000, 1000]);
+  }));
 
 test("open transactions may exceed the buffer together, but not alone", async () => {
   await new SimulatedCluster("prewrites", 1).run(async (txn, ports) => {

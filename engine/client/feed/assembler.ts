@@ -67,9 +67,9 @@ export class Assembler {
     this.#limitBytes = limitBytes;
   }
 
-  /** Handles the message that each stream has received, unless an overflow is due. */
+  /** Handles the message that each stream has received, unless commits or an overflow are due. */
   readStreams(): void {
-    if (this.#isFull()) return;
+    if (this.#isFull() || this.backlog.hasDue) return;
     for (const connection of this.#spans.connections.values()) {
       const answer = this.#spans.take(connection);
       if (answer?.ok === true) this.#onMessage(connection, answer.reply);
@@ -77,7 +77,7 @@ export class Assembler {
     }
     if (!this.#isFull()) return;
     if (this.#isLog) return this.#dropPrewrites(this.#limitBytes / 2);
-    this.backlog.cut();
+    this.backlog.cut(this.#limitBytes / 2);
     for (const { subscription } of this.#spans.list.all) {
       for (const [key, { startTs }] of subscription?.prewrites ?? [])
         if (startTs >= this.backlog.horizon) this.#takePrewrite(subscription!, key);

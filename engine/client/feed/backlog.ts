@@ -31,8 +31,10 @@ interface Commit {
 }
 
 const CHANGE_BYTES = 320;
-/** A pass is planned to fill half of the memory. */
+/** A pass is planned to fill at most half of the memory, which has at least so many samples. */
 const SAMPLES_PER_PASS = 16;
+/** The passes of watches that share their memory are much smaller. */
+const MAX_SAMPLE_BYTES = 128 << 10;
 /** Above it the later half is forgotten, and is sampled again by the last pass. */
 const MAX_SAMPLES = 1 << 18;
 
@@ -51,10 +53,19 @@ export class Backlog {
   readonly #limitBytes: number;
   /** Timestamps of dropped changes. Each stands for the same number of bytes. */
   #samples: Timestamp[] = [];
+  readonly #sampleBytes: number;
   #unsampledBytes = 0;
+  /** The resolved commits that `take` has left, the earliest last. */
+  #due: [Timestamp, Commit][] = [];
 
   constructor(limitBytes: number) {
     this.#limitBytes = limitBytes;
+    this.#sampleBytes = Math.min(MAX_SAMPLE_BYTES, Math.ceil(limitBytes / 2 / SAMPLES_PER_PASS));
+  }
+
+  /** Nothing may be added while this is true. */
+  get hasDue(): boolean {
+    return this.#due.length > 0;
   }
 
   add(commitTs: Timestamp, change: FeedChange): void {
@@ -67,13 +78,20 @@ export class Backlog {
     this.bytes += bytesOfChange(change);
   }
 
-  /** Removes and returns the commits up to `resolvedTs`, in order. */
-  take(resolvedTs: Timestamp): FeedCommit[] {
-    return this.#sorted(resolvedTs).map(([commitTs, { changes, bytes }]) => {
+  /** Removes and returns the commits up to `resolvedTs` in order, until they have `maxBytes`. */
+  take(resolvedTs: Timestamp, maxBytes: number = Infinity): FeedCommit[] {
+    if (!this.hasDue) this.#due = this.#sorted(resolvedTs).reverse();
+    const taken: FeedCommit[] = [];
+    for (const before = this.bytes; this.hasDue && before - this.bytes < maxBytes;) {
+      const [commitTs, { changes, bytes }] = this.#due.pop()!;
       this.#commits.delete(commitTs);
       this.bytes -= bytes;
-      return { commitTs, changes: [...changes.values()].sort((a, b) => (a.key < b.key ? -1 : 1)) };
-    });
+      taken.push({
+        commitTs,
+        changes: [...changes.values()].sort((a, b) => (a.key < b.key ? -1 : 1)),
+      });
+    }
+    return taken;
   }
 
   /** Removes and returns at least `bytes` of changes, in order. Its commits may be incomplete. */
@@ -93,12 +111,13 @@ export class Backlog {
     return evicted.take(MAX_TIMESTAMP);
   }
 
-  /** Keeps the first commit and all that fit into half of the memory, and lowers the horizon. */
-  cut(): void {
+  /** Keeps the first commit and all that fit into `keptBytes`, and lowers the horizon. */
+  cut(keptBytes: number): void {
+    this.#due = [];
     let total = 0;
     for (const [i, [commitTs, { bytes }]] of this.#sorted(MAX_TIMESTAMP).entries()) {
       total += bytes;
-      if (i === 0 || total <= this.#limitBytes / 2) this.horizon = commitTs;
+      if (i === 0 || total <= keptBytes) this.horizon = commitTs;
       else {
         this.#commits.delete(commitTs);
         this.bytes -= bytes;
@@ -108,9 +127,10 @@ export class Backlog {
   }
 
   /** Raises the horizon, once all commits up to it are taken. */
-  startPass(): void {
+  startPass(passBytes: number = Infinity): void {
+    const count = Math.ceil(Math.min(passBytes, this.#limitBytes / 2) / this.#sampleBytes);
     const samples = this.#samples.filter((ts) => ts > this.horizon).sort(ascending);
-    const [first = MAX_TIMESTAMP, next] = [samples[0], samples[SAMPLES_PER_PASS]];
+    const [first = MAX_TIMESTAMP, next] = [samples[0], samples[count]];
     const end = next === undefined ? MAX_TIMESTAMP : maxTimestamp(first, Timestamp(next - 1n));
     this.horizon = this.passEnd = end;
     this.#samples = samples.filter((ts) => ts > end);
@@ -119,7 +139,7 @@ export class Backlog {
   #sample(commitTs: Timestamp, bytes: number): void {
     // An earlier pass has sampled these. Only older stores send them.
     if (commitTs > this.passEnd) return;
-    const step = Math.ceil(this.#limitBytes / 2 / SAMPLES_PER_PASS);
+    const step = this.#sampleBytes;
     this.#unsampledBytes += Math.min(bytes, this.#limitBytes);
     for (; this.#unsampledBytes >= step; this.#unsampledBytes -= step) this.#samples.push(commitTs);
     if (this.#samples.length > MAX_SAMPLES) this.#samples.sort(ascending).length = MAX_SAMPLES / 2;

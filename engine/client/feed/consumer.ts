@@ -16,6 +16,7 @@ import type { Signal } from "../ports.ts";
 import { eitherOf, Ending } from "../calls/signals.ts";
 import { Assembler, type GapEvent, type OverflowEvent } from "./assembler.ts";
 import type { FeedCommit } from "./backlog.ts";
+import { BUFFER_BYTES, type Claim } from "./backlog-budget.ts";
 import type { FeedLink } from "./shared-feed.ts";
 import { type Span, Spans, type Subscription } from "./spans.ts";
 import { clearStalledLocks } from "./stalled-locks.ts";
@@ -61,7 +62,8 @@ export type FeedEvent =
   /** Only with `isLog`. */
   | OverflowEvent;
 
-const BUFFER_BYTES = 256 << 20;
+/** A watch gets its commits in such pieces, because the budget can only cut the rest. */
+const PIECE_BYTES = 64 << 10;
 /** When the position stands still for this long, locks are resolved and leaders are checked. */
 const STALL_MS = 2000;
 /** No stream is read during a call, so each gets little time. */
@@ -101,6 +103,8 @@ class Consumer {
   readonly #spans: Spans;
   readonly #assembler: Assembler;
   readonly #stall: StallTimer;
+  /** Only a watch has one. */
+  readonly #claim: Claim | undefined;
   /** Aborted when a stream has received something, or a leader search has ended. */
   #arrival = new Ending();
   /** When another cluster first answered, if the position has stood still since. */
@@ -113,6 +117,11 @@ class Consumer {
     const wake = (): void => this.#arrival.abort();
     this.#spans = new Spans(cluster, options, from, !previous, wake, options.link?.open);
     this.#assembler = new Assembler(cluster, this.#spans, from, bufferBytes, isLog);
+    const { backlog } = this.#assembler;
+    this.#claim = options.link?.budget.claim(bufferBytes, (keptBytes) => {
+      backlog.cut(keptBytes);
+      return backlog.bytes;
+    });
     this.#stall = new StallTimer(
       cluster.ports.clock,
       this.#spans,
@@ -124,12 +133,17 @@ class Consumer {
   close(): void {
     this.#spans.leaderWait.end();
     this.#spans.disconnectAll();
+    this.#options.link?.budget.report(this.#claim!, 0);
+    this.#options.link?.budget.endPasses(this.#claim!);
   }
 
   async next(): Promise<FeedEvent> {
     const { ports } = this.#cluster;
     const { signal, timeoutMs, outlastsOutage, link } = this.#options;
     const [spans, assembler] = [this.#spans, this.#assembler];
+    const { backlog } = assembler;
+    if (assembler.position === backlog.horizon)
+      backlog.startPass(link && (await link.budget.beginPass(this.#claim!, link.restMs, signal)));
     const patience = new Backoff(ports, timeoutMs ?? Infinity, signal);
     const first = new Backoff(ports, timeoutMs ?? TIMEOUT_MS, signal);
     let checkAtMs = ports.clock.nowMs() + STALL_MS;
@@ -143,6 +157,7 @@ class Consumer {
       this.#arrival = new Ending();
       assembler.readStreams();
       const event = assembler.gaps.shift() ?? this.#advance() ?? assembler.takeOverflow();
+      link?.budget.report(this.#claim!, backlog.bytes);
       if (event !== undefined) return event;
       const nowMs = ports.clock.nowMs();
       this.#warnOfOtherCluster(nowMs);
@@ -172,7 +187,7 @@ class Consumer {
         link?.endTurn();
         checkAtMs = ports.clock.nowMs() + STALL_MS;
       } else if (nowMs >= retryAtMs)
-        await this.#attempt((calls) => spans.subscribe(calls, assembler.backlog.passEnd));
+        await this.#attempt((calls) => spans.subscribe(calls, backlog.passEnd));
       else await ports.clock.sleep(wakeAtMs - nowMs, eitherOf(this.#arrival, signal));
     }
   }
@@ -189,7 +204,10 @@ class Consumer {
     const { list } = this.#spans;
     const least = list.resolvedTs;
     if (least <= assembler.position) return undefined;
-    const resolvedTs = least < backlog.horizon ? least : backlog.horizon;
+    const { link } = this.#options;
+    const upTo = least < backlog.horizon ? least : backlog.horizon;
+    const commits = backlog.take(upTo, link && PIECE_BYTES);
+    const resolvedTs = backlog.hasDue ? commits.at(-1)!.commitTs : upTo;
     assembler.position = resolvedTs;
     assembler.problem = "";
     assembler.storeFailures.clear();
@@ -197,9 +215,9 @@ class Consumer {
     if (resolvedTs === backlog.horizon) {
       this.#spans.disconnectAll();
       for (const span of list.all) list.setResolvedTs(span, resolvedTs);
-      backlog.startPass();
-    }
-    return { type: "resolved", resolvedTs, commits: backlog.take(resolvedTs) };
+    } else if (backlog.horizon === MAX_TIMESTAMP && !backlog.hasDue)
+      link?.budget.endPasses(this.#claim!);
+    return { type: "resolved", resolvedTs, commits };
   }
 
   /** After a timeout, or while a flashback closes a region, the main loop tries again. */

@@ -1,6 +1,7 @@
 /** The streams that the watches of one client share, and a watch's access to them. */
 import type { Timestamp } from "../../base/timestamp.ts";
 import type { FeedStream, Ports, Signal } from "../ports.ts";
+import { BacklogBudget } from "./backlog-budget.ts";
 import type { Owner } from "./member.ts";
 import { ResolveRequests } from "./resolve-requests.ts";
 import { SharedStream } from "./shared-stream.ts";
@@ -12,6 +13,9 @@ const MAX_UNREAD_BYTES = 4 << 20;
 const MAX_STALL_CHECKS = 8;
 
 export interface FeedLink {
+  readonly budget: BacklogBudget;
+  /** How long the watch may stand still without need. */
+  readonly restMs: number;
   readonly open: (address: string, store: number) => FeedStream;
   /** A watch cannot advance before it has subscribed all keys, and needs no idle resolved ts. */
   readonly setStarting: (isStarting: boolean) => void;
@@ -28,13 +32,15 @@ export interface FeedLink {
 export class SharedFeed {
   readonly #ports: Ports;
   readonly #requests: ResolveRequests;
+  readonly #budget: BacklogBudget;
   /** By group, store and address. */
   readonly #streams = new Map<string, SharedStream>();
   readonly #checking = new Set<Owner>();
   readonly #waiting = new Map<Owner, () => void>();
   #lastGroup = 0;
 
-  constructor(ports: Ports) {
+  constructor(ports: Ports, budgetBytes: number) {
+    this.#budget = new BacklogBudget(ports, budgetBytes);
     this.#ports = ports;
     this.#requests = new ResolveRequests(ports.clock);
   }
@@ -54,6 +60,8 @@ export class SharedFeed {
     const { members } = owner;
     let restedAt = 0n;
     return {
+      budget: this.#budget,
+      restMs,
       open: (address, store) => this.#streamOf(owner.group, address, store).join(owner),
       setStarting: (isStarting) => {
         if (owner.isStarting === isStarting) return;

@@ -18,6 +18,7 @@ import { Snapshot } from "../reads/snapshot.ts";
 import type { GapEvent } from "./assembler.ts";
 import { awaitChangeFeed } from "./availability.ts";
 import type { FeedChange } from "./backlog.ts";
+import { BUFFER_BYTES } from "./backlog-budget.ts";
 import { followChanges } from "./consumer.ts";
 import { GcHolds } from "./gc-hold.ts";
 import { firstPosition } from "./first-position.ts";
@@ -83,15 +84,15 @@ const MAX_REST_MS = 30_000;
 /** Less than the second between the rounds of a store, so that it delays none of those. */
 const PROGRESS_REST_MS = 800;
 
-/** The watches of one client. They share their streams and one GC barrier. */
+/** The watches of one client. They share their streams, their memory and one GC barrier. */
 export class Watches {
   readonly #shared: Shared;
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster, budgetBytes: number = BUFFER_BYTES) {
     this.#shared = {
       cluster,
       holds: new GcHolds(cluster),
-      feed: new SharedFeed(cluster.ports),
+      feed: new SharedFeed(cluster.ports, budgetBytes),
       stalls: new StallWarnings(cluster.ports),
     };
   }
