@@ -127,8 +127,22 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     "IX12",
     "a build that continues after a crash skips records",
     "maintenance.ts",
-    "next: `${last}\\0`",
+    "next: end.slice(start.length)",
     'next: "\\xfd"',
+  ),
+  bug(
+    "IX30",
+    "the transactions of a sorted run begin after it has read its records",
+    "sorted-run.ts",
+    "await prepare(transactions[i]!,",
+    "await prepare((transactions[i] = await begin()),",
+  ),
+  bug(
+    "IX31",
+    "a survey takes a group with a surplus of entries for exact",
+    "survey.ts",
+    "if (sum === 0) surplus.delete(group);",
+    "if (sum >= 0) surplus.delete(group);",
   ),
   bug(
     "IX13",

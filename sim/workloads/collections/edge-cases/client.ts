@@ -4,13 +4,20 @@ import { clientState } from "../../../cluster/client-state.ts";
 import type { Client } from "../../../kernel/world.ts";
 import { asyncClient } from "../../async-client.ts";
 import type { ClientContext } from "../../definition.ts";
+import { BUILDS } from "./builds.ts";
 import { DAMAGE } from "./damage.ts";
 import { DEFINITIONS } from "./definitions.ts";
 import { EdgeCase, type Story } from "./edge-case.ts";
 import { RECORDS } from "./records.ts";
 import { UNKNOWN_FIELDS } from "./unknown-fields.ts";
 
-export const STORIES: readonly Story[] = [...DEFINITIONS, ...RECORDS, ...DAMAGE, ...UNKNOWN_FIELDS];
+export const STORIES: readonly Story[] = [
+  ...DEFINITIONS,
+  ...RECORDS,
+  ...DAMAGE,
+  ...UNKNOWN_FIELDS,
+  ...BUILDS,
+];
 
 export function edgeCaseClient(context: ClientContext, story: Story): Client {
   const { world, node, name, thinkUs } = context;
