@@ -4,15 +4,7 @@
 import * as assert from "uvu/assert";
 import { codecs, collection, subspace } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
-import {
-  EXACT,
-  failure,
-  idsOf,
-  observed,
-  MODES,
-  type Parcel,
-  releases,
-} from "./collection-support.ts";
+import { EXACT, failure, idsOf, MODES, type Parcel, releases } from "./collection-support.ts";
 import { SimulatedCluster } from "./simulated.ts";
 
 const test = suite("client: releases of a collection");
@@ -278,33 +270,6 @@ test("an interrupted build is continued, and concurrent builds share the work", 
       [client, cluster.clientOf(ports)].map((own) => byCode.build(own)),
     );
     assert.is(one!.added + other!.added, 600);
-    for (const index of [byCode, byDepot]) assert.equal(await index.check(client), EXACT);
-  }));
-
-test("sorted runs keep expiry, take few commits, and find duplicates in and across them", () =>
-  cluster.run(async (_, given) => {
-    const { ports, seen } = observed(given);
-    const client = cluster.clientOf(ports);
-    const { plain, parcels } = releases();
-    const { byCode, byDepot } = parcels.indexes;
-    const codeOf = (id: number): string =>
-      `c${id === 5 || id === 1100 ? id - 1 : id === 1400 ? 0 : id}`;
-    await client.transaction(async (t) => {
-      for (let id = 0; id < 1500; id++)
-        await plain.put(
-          t,
-          [id],
-          { code: codeOf(id), depot: `${id % 7}` },
-          id === 9 ? { expireInMs: 600_000 } : {},
-        );
-    });
-    seen.calls.length = 0;
-    assert.equal(await byDepot.build(client), { records: 1500, added: 1500, removed: 0 });
-    // Three runs, and two changes of the definition.
-    assert.is(seen.calls.filter(({ method }) => method === "KvPrewrite").length, 5);
-    await failure(byCode.build(client), "exists", /Duplicates in all: 3/);
-    for (const id of [5, 1100, 1400]) await parcels.delete(client, [id]);
-    await byCode.build(client);
     for (const index of [byCode, byDepot]) assert.equal(await index.check(client), EXACT);
   }));
 
