@@ -100,7 +100,7 @@ export class SortedRuns {
   async #read(range: KeyRange, maxBytes: number) {
     const index = this.#index;
     const snapshot = await this.#client.snapshot(undefined, this.#options);
-    const cursor = (this.#cursor = { ...this.#cursor, ...range });
+    const cursor = (this.#cursor = { ...this.#cursor, start: range.start, end: range.end });
     const entries: Entry[] = [];
     let [batches, records, bytes] = [0, 0, 0];
     const collect = (_: unknown, pairs: readonly Pair[]): Promise<number> => {
