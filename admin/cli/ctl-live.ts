@@ -22,6 +22,8 @@ import { put, remove } from "../ctl/live/writes.ts";
 import { collectionOption, repairOption } from "../collections/option.ts";
 import {
   examples,
+  IMPORT_HELP,
+  IMPORT_OPTIONS,
   INDEX,
   lazily,
   MIGRATE_HELP,
@@ -161,29 +163,49 @@ export function addLiveCommands(ctl: Command): void {
     ...KEYS,
     EMBEDDED,
   ]);
-  add("export <file>", "write keys as JSON lines; - is standard output", exportKeys, [
-    RAW,
-    new Option("--transactional", "only transactional keys, although there are raw ones").conflicts(
-      "raw",
-    ),
-    CF,
-    AT,
-    ...RANGE,
-    ...KEYS,
-    EMBEDDED,
-    new Option(
-      "--skip-damaged",
-      "with --data-dir: save what is readable, and name the lost ranges",
-    ).conflicts(["at", "cf"]),
-  ]);
-  add("import <file>", "read keys from JSON lines; - is standard input", importKeys, [
-    RAW,
-    CF,
-    new Option("--overwrite", "replace the values of keys that exist"),
-    repairOption(),
-    KEYSPACE,
-    EMBEDDED,
-  ]).hook("preAction", refuseTwoTargets);
+  add(
+    "export <file>",
+    "write keys or records as JSON lines; - is standard output",
+    orThrough(exportKeys, "exportRecords"),
+    [
+      COLLECTION,
+      INDEX,
+      RAW,
+      new Option(
+        "--transactional",
+        "only transactional keys, although there are raw ones",
+      ).conflicts("raw"),
+      CF,
+      AT,
+      ...RANGE,
+      ...KEYS,
+      EMBEDDED,
+      new Option(
+        "--skip-damaged",
+        "with --data-dir: save what is readable, and name the lost ranges",
+      ).conflicts(["at", "cf", "collection"]),
+    ],
+  ).addHelpText(
+    "after",
+    examples("export items.jsonl --collection db.mjs#items", "export all.jsonl"),
+  );
+  add(
+    "import <file>",
+    "read an export, or records from CSV or JSON lines; - is standard input",
+    orThrough(importKeys, "importRecords"),
+    [
+      COLLECTION,
+      ...IMPORT_OPTIONS,
+      RAW,
+      CF,
+      new Option("--overwrite", "replace the values of keys that exist"),
+      repairOption().conflicts("collection"),
+      KEYSPACE,
+      EMBEDDED,
+    ],
+  )
+    .hook("preAction", refuseTwoTargets)
+    .addHelpText("after", IMPORT_HELP);
   addKeyspaceCommands(ctl);
   add("stores", "list the stores", stores);
   add("regions [key]", "list regions, or find the region of a key", regions, [

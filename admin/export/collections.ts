@@ -27,6 +27,7 @@ import {
   toBuild,
 } from "../../runtime/backup/collection-definitions.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
+import { hasVersions, lacksVersion, meaningError } from "../collections/guard.ts";
 import type { NumberedPair } from "./reader.ts";
 
 /** The least and the greatest of some keys. */
@@ -52,6 +53,8 @@ interface Collection {
   inTarget?: Definition | undefined;
   /** Whether the target has records that the file's entries may not describe. */
   hasOtherRecords?: boolean;
+  /** Whether the target stores a version with its records. Undefined until a line needs it. */
+  hasVersions?: boolean;
   /** The records in the file. */
   records?: Span;
   /** Whether the import writes or deletes one of its keys. */
@@ -150,6 +153,22 @@ export class ImportedCollections {
     for (const prefix of new Set(pairs.flatMap(({ key }) => possiblePrefixes(key)))) {
       const collection = this.#collections.get(prefix);
       if (collection !== undefined) collection.isChanged = true;
+    }
+  }
+
+  /**
+   * Refuses a record that is not in its stored form. Follows `compare`. A file with the
+   * collection's definition comes from an export, in which old records may lack a version.
+   */
+  async refuseUnversioned(target: Target, pairs: readonly NumberedPair[]): Promise<void> {
+    if (this.#collections.size === 0) return;
+    for (const { key, line } of pairs.filter(({ value }) => lacksVersion(value))) {
+      const prefix = possiblePrefixes(key).findLast((one) => this.#collections.has(one));
+      const collection = prefix && this.#collections.get(prefix);
+      if (!collection || collection.inFile !== undefined || key >= collection.definitionKey)
+        continue;
+      collection.hasVersions ??= await hasVersions(target, prefix);
+      if (collection.hasVersions) throw meaningError(prefix, `line ${line}: `);
     }
   }
 

@@ -16,6 +16,7 @@ import { RawClient, type RawOptions } from "../../engine/client/raw/raw-client.t
 import type { ReadOptions } from "../../engine/client/reads/snapshot.ts";
 import type { Cluster } from "../../engine/client/routing/cluster.ts";
 import { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import { countKeys } from "../../engine/client/txn/unconverted-reads.ts";
 import { NEEDS_LEVEL } from "../../engine/mvcc/expiry.ts";
 import type { Target } from "../../runtime/backup/collection-definitions.ts";
 import { withRun } from "../backup/host.ts";
@@ -38,6 +39,8 @@ export interface DataSet {
   readonly keep: (at: Timestamp, work: () => Promise<void>) => Promise<void>;
   /** The pairs of the range, in pages. */
   readonly scan: (at: Timestamp) => AsyncIterable<readonly Pair[]>;
+  /** The number of pairs that `scan` returns. Raw data has none. */
+  readonly count?: (at: Timestamp, signal: AbortSignal) => Promise<number>;
   /** Describes keys of another kind in the range, if there are any that the user may read. */
   readonly otherKeys?: () => Promise<string | undefined>;
   /** Undefined for raw data, which has no collections. */
@@ -168,6 +171,11 @@ const transactional = (
   now: () => client.timestamp(options),
   keep: keeperOf(data),
   scan: (at) => pagesOf(data, range, at),
+  async count(at, signal) {
+    if (isEmptyRange(range)) return 0;
+    const bounds = { start: keyToBytes(range.start), end: keyToBytes(range.end) };
+    return countKeys(await client.snapshot(at, options), { ...options, ...bounds, signal });
+  },
   target: { client, options },
   missing: async (pairs) => absent(pairs, await client.batchGet(keysOf(pairs), options)),
   async probe({ key, expiresAtMs }) {

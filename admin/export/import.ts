@@ -20,6 +20,7 @@ import { repairOfFlags } from "../collections/option.ts";
 import { print } from "../ctl/live/output.ts";
 import { ImportedCollections } from "./collections.ts";
 import { type DataSet, type DataSetFlags, withDataSet, withNewDataSet } from "./data-set.ts";
+import { Extremes, isRefusal, namingLine } from "./extremes.ts";
 import { Input } from "./input.ts";
 import { type NumberedPair, readBatches } from "./reader.ts";
 import { RepeatFinder } from "./repeats.ts";
@@ -44,8 +45,6 @@ interface Job {
 /** A batch, and those of its pairs that are left to write or have expired. */
 type Part = Readonly<Record<"batch" | "live" | "expired", readonly NumberedPair[]>>;
 
-/** Half of the smallest `raftstore.raft-entry-max-size`: every target accepts so much. */
-const SAFE_PAIR_BYTES = 512 << 10;
 const NOTHING_IMPORTED = "nothing was imported";
 /** Less is not worth the tables, and leaves a new directory open to other processes meanwhile. */
 const MIN_INGESTED_BYTES = 1 << 20;
@@ -111,23 +110,10 @@ async function withTarget(
   return withDataSet(flags, EVERYWHERE, work);
 }
 
-/** A transactional write stores its key up to three times. */
-const entryBytes = ({ key, value }: NumberedPair): number => 3 * key.length + value.length;
-
-/** For each limit of the target, whether `a` comes closer to it than `b`. */
-const EXTREMES: readonly ((a: NumberedPair, b: NumberedPair) => boolean)[] = [
-  (a, b) => a.key.length > b.key.length,
-  (a, b) => a.expiresAtMs > b.expiresAtMs,
-  // Grants are prefixes.
-  (a, b) => a.key < b.key,
-  (a, b) => a.key > b.key,
-];
-
-/** Throws what would stop the writes. Returns the largest pair that is to be written. */
+/** Throws what would stop the writes. Returns the pair that must be written first, if any. */
 async function check(job: Job, repeats: RepeatFinder): Promise<NumberedPair | undefined> {
   const { data, overwrite, collections, input } = job;
-  const extremes: NumberedPair[] = [];
-  let largest: NumberedPair | undefined;
+  const extremes = new Extremes();
   for await (const batch of input.again("checking")) {
     const live = batch.filter(job.isLive);
     if (!overwrite && !input.isAscending) for (const pair of live) repeats.add(pair);
@@ -137,22 +123,17 @@ async function check(job: Job, repeats: RepeatFinder): Promise<NumberedPair | un
       if (data.target !== undefined) await collections.compare(data.target, batch);
       if (!overwrite) written = await data.missing(collections.withoutKept(live));
       collections.noteChanges(overwrite ? batch : written);
+      if (data.target !== undefined) await collections.refuseUnversioned(data.target, written);
     }
-    if (written.length === 0) continue;
-    for (const [i, exceeds] of EXTREMES.entries())
-      extremes[i] = written.reduce((a, b) => (exceeds(b, a) ? b : a), extremes[i] ?? written[0]!);
-    largest = written.reduce(
-      (a, b) => (entryBytes(b) > entryBytes(a) ? b : a),
-      largest ?? written[0]!,
-    );
+    extremes.add(written);
   }
   const repeat = repeats.first();
   if (repeat !== undefined) {
     const text = `line ${repeat.line}: line ${repeat.earlierLine} has the same key with another value`;
     throw new CommandError(EXIT.refused, `${text} (with --overwrite the later one wins)`);
   }
-  for (const pair of new Set(extremes)) await data.probe(pair).catch(namingLine(pair));
-  return largest;
+  await extremes.probe(data);
+  return extremes.tooLargeForSome;
 }
 
 /** Marks the indexes of the target first. An import that has written nothing leaves no mark. */
@@ -173,14 +154,11 @@ async function writeMarked(job: Job, largest: NumberedPair | undefined): Promise
   counts.keys += spoiling.filter(({ definition }) => definition !== undefined).length;
 }
 
-/**
- * No call tells a store's limit of a write's size. So the largest pair is written first: if it is
- * refused, nothing is written, and otherwise all others fit.
- */
+/** `largest` is written first: if a store refuses it for its size, nothing is written. */
 async function write(job: Job, largest: NumberedPair | undefined): Promise<void> {
   const { data, overwrite, counts, status } = job;
   let writtenLine = 0;
-  if (largest !== undefined && entryBytes(largest) > SAFE_PAIR_BYTES) {
+  if (largest !== undefined) {
     const written = await data.write([largest], overwrite).catch((error: unknown) => {
       if (!isRefusal(error)) status.progress = `the import stopped in line ${largest.line}`;
       return namingLine(largest)(error);
@@ -217,13 +195,3 @@ async function write(job: Job, largest: NumberedPair | undefined): Promise<void>
     status.progress = `the import stopped after line ${last}`;
   }
 }
-
-const isRefusal = (error: unknown): error is Error =>
-  error instanceof Error && "reason" in error && error.reason === "refused";
-
-const namingLine =
-  ({ line }: NumberedPair) =>
-  (error: unknown): never => {
-    if (isRefusal(error)) error.message = `line ${line}: ${error.message}`;
-    throw error;
-  };

@@ -17,16 +17,20 @@ export type Chunks = AsyncIterable<Buffer> | Iterable<Buffer>;
 export type Batches = AsyncGenerator<readonly NumberedPair[]>;
 
 /** Whole lines, and the number of the first. */
-interface Block {
+export interface Block {
   readonly line: number;
   readonly content: Buffer;
 }
 
+/** Its message names the line. */
+export class LineError extends CommandError {}
+
 /** The name of standard input or output. */
 export const STANDARD_STREAM = "-";
+export const NOT_UTF8 = "the text is not UTF-8: save the file as UTF-8";
 const MAX_LINE_BYTES = 256 << 20;
 /** Twice the greatest `raftstore.raft-entry-max-size`, which leaves room for base64. */
-const MAX_TEXT_BYTES = 64 << 20;
+export const MAX_TEXT_BYTES: number = 64 << 20;
 const MAX_JSON_VALUES = 1 << 18;
 const [NEWLINE, QUOTE, COMMA, BACKSLASH, LETTER_U] = [0x0a, 0x22, 0x2c, 0x5c, 0x75];
 const [OPEN_ARRAY, OPEN_OBJECT] = [0x5b, 0x7b];
@@ -40,7 +44,7 @@ const BATCH_BYTES = 256 << 10;
  */
 export const readBatches = (chunks: Chunks, isRaw: boolean = false): Batches =>
   batchesOf(
-    parsedLines(chunks, (text, line) => {
+    parsedLines(blocksOf(chunks), (text, line) => {
       const { key, value, expiresAtMs } = parseRecord(text, isRaw);
       return { key, value, expiresAtMs, line };
     }),
@@ -71,10 +75,10 @@ export async function* batchesOf(groups: AsyncIterable<readonly NumberedPair[]>)
 
 /** Applies `parse` to each line that is not blank, and adds the line's number to its errors. */
 export async function* parsedLines<T>(
-  chunks: Chunks,
+  blocks: AsyncIterable<Block>,
   parse: (text: string, line: number) => T,
 ): AsyncGenerator<readonly T[]> {
-  for await (const { line: first, content } of blocksOf(inUtf8(chunks))) {
+  for await (const { line: first, content } of blocks) {
     const parsed: T[] = [];
     let line = first;
     try {
@@ -86,8 +90,8 @@ export async function* parsedLines<T>(
         line += 1;
       }
     } catch (error) {
-      if (!(error instanceof CommandError)) throw error;
-      throw new CommandError(error.status, `line ${line}: ${error.message}`);
+      if (!(error instanceof CommandError) || error instanceof LineError) throw error;
+      throw new LineError(error.status, `line ${line}: ${error.message}`);
     }
     yield parsed;
   }
@@ -110,10 +114,10 @@ async function* inUtf8(chunks: Chunks): AsyncGenerator<Buffer> {
 }
 
 /** Whole lines. `node:readline` has no bound, and replaces invalid bytes without a word. */
-async function* blocksOf(chunks: Chunks): AsyncGenerator<Block> {
+export async function* blocksOf(chunks: Chunks): AsyncGenerator<Block> {
   let pieces: Buffer[] = [];
   let [line, bytes] = [1, 0];
-  for await (let chunk of chunks) {
+  for await (let chunk of inUtf8(chunks)) {
     const end = chunk.lastIndexOf(NEWLINE) + 1;
     if (end > 0) {
       yield { line, content: Buffer.concat([...pieces, chunk.subarray(0, end)]) };
@@ -159,5 +163,5 @@ function checkSize(content: Buffer): void {
 function encodingProblem(content: Buffer): string {
   return content.toString("hex", 0, 2) === "1f8b"
     ? "the file is compressed with gzip: decompress it"
-    : "the text is not UTF-8: save the file as UTF-8";
+    : NOT_UTF8;
 }

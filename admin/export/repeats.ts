@@ -15,6 +15,8 @@ const PARTITIONS = 1024;
 const BUFFERED_LINES = 1 << 17;
 /** A record is the digests of key and value, and the line in decimal digits. 22 hold 132 bits. */
 const DIGEST_CHARACTERS = 22;
+/** Stands for the digest of a value, and equals none. */
+const ANY_VALUE = "?".repeat(DIGEST_CHARACTERS);
 
 export class RepeatFinder {
   readonly #spool: Spool;
@@ -32,7 +34,15 @@ export class RepeatFinder {
 
   /** Call in the order of the lines. */
   add({ key, value, line }: NumberedPair): void {
-    const [ofKey, ofValue] = [digestOf(key), digestOf(value)];
+    this.#add(digestOf(key), digestOf(value), line);
+  }
+
+  /** As `add`, for a key that no other line may have, whatever its value. */
+  addOnce(key: string, line: number): void {
+    this.#add(digestOf(key), ANY_VALUE, line);
+  }
+
+  #add(ofKey: string, ofValue: string, line: number): void {
     const { records } = this.#partitions[partitionOf(ofKey)]!;
     records.push(`${ofKey}${ofValue}${line}`);
     if (++this.#count % this.#bufferedLines !== 0) return;
@@ -50,7 +60,10 @@ export class RepeatFinder {
         const key = record.slice(0, DIGEST_CHARACTERS);
         const earlier = seen.get(key);
         if (earlier === undefined) seen.set(key, record);
-        else if (!record.startsWith(earlier.slice(0, 2 * DIGEST_CHARACTERS))) {
+        else if (
+          record.includes(ANY_VALUE) ||
+          !record.startsWith(earlier.slice(0, 2 * DIGEST_CHARACTERS))
+        ) {
           if (lineOf(record) < (found?.line ?? Infinity))
             found = { line: lineOf(record), earlierLine: lineOf(earlier) };
           break;
