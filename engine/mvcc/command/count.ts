@@ -79,7 +79,9 @@ export function countData(
     const start = skipping?.skip(range.start) ?? range.start;
     const sizesValues = !request.keyOnly;
     const live = new LiveKeys(reader, snapshot, { maxKeys: limit, maxBytes, sizesValues }, budget);
-    const stopped = live.search({ start, end });
+    // A slice skips only at its start, so it ends where the next one can skip.
+    const known = skipping?.nextStart(start) ?? EMPTY_KEY;
+    const stopped = live.search(within({ start, end }, { start, end: known }));
     if (reader.damage !== undefined) return done(ScanResponse.make());
     const { first, last, count, newer } = live;
     const bounds = [first?.key, newer && keyOfVersion(newer), stopped];

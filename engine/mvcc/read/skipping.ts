@@ -64,6 +64,12 @@ export class Skipping {
     return at;
   }
 
+  /** After a forward `skip` to `position`: the start of the next known range, if there is one. */
+  nextStart(position: Key): Key | undefined {
+    const start = this.#ranges.known[this.#index]?.start;
+    return start !== undefined && start > position ? start : undefined;
+  }
+
   /** `key`, which the scan had reached with the work `used`, belongs to no empty range. */
   exclude(key: Key, used: number): void {
     this.endAt(this.#reverse ? afterVersions(key) : key, used);

@@ -5,10 +5,12 @@
  */
 import { allows } from "../../base/features.ts";
 import { type KeyRange, within } from "../../base/range.ts";
+import { Timestamp } from "../../base/timestamp.ts";
 import * as tree from "../../base/tree.ts";
 import { type Chunk, wholeChunk } from "../../mvcc/calls.ts";
 import { chunkOfRangePrewrite } from "../../mvcc/command/range-prewrite.ts";
-import { decodeKey, rangeOf } from "../../mvcc/keys.ts";
+import { afterVersions, decodeKey, rangeOf } from "../../mvcc/keys.ts";
+import { withEmpty } from "../../mvcc/read/empty-ranges.ts";
 import { lockInfoOf, type Refusal } from "../../mvcc/refusal.ts";
 import type { PrewriteRequest } from "../../protocol/gen/kvrpcpb.ts";
 import type { Replica } from "../../region/replica.ts";
@@ -43,6 +45,19 @@ export function searchRange(
   setRunning(turn, next);
   suspendWrite(turn, ticket);
   return undefined;
+}
+
+/** Call when a write has been applied. A range that it has deleted is known to be empty. */
+export function noteEmptied(
+  turn: SchedulerTurn,
+  { chunk, region, skipped, response }: Running,
+): void {
+  if (chunk?.search === undefined || response?.method !== "KvPrewrite") return;
+  // The entry of a later leader, or an ingestion, may have been applied in the same step.
+  const isNewest = turn.replicas.get(region)?.raft.term === skipped?.term;
+  if (!isNewest || turn.scheduler.ingesting.length > 0) return;
+  const range = { start: chunk.keys[0]!, end: afterVersions(chunk.keys.at(-1)!) };
+  turn.emptyRanges = withEmpty(turn.emptyRanges, range, Timestamp(response.response.onePcCommitTs));
 }
 
 const isSearched = ({ search }: Chunk): boolean =>

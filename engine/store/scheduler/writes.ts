@@ -64,7 +64,7 @@ import { setRunning, type SchedulerTurn } from "./turn.ts";
 import { type Running, runningOf, withProgress } from "./state.ts";
 import { hasExclusiveWaiter, park, wakeWaiters } from "./lock-manager.ts";
 import { findChunk, readForWrite } from "./budget.ts";
-import { searchRange } from "./range-prewrite.ts";
+import { noteEmptied, searchRange } from "./range-prewrite.ts";
 import { confirm, end, endDeletion, endWith, free } from "./running.ts";
 import { submitBatches, submitStaged } from "./proposals.ts";
 import { acquireLatches, hasLatches } from "../locks/latches.ts";
@@ -336,10 +336,9 @@ function onApplyResult(turn: SchedulerTurn, { ticket, error }: ApplyResult): voi
     endWith(turn, running, error);
     return;
   }
-  if (running.gate !== undefined && isFlashback(running.call)) {
-    onGatePassed(turn, running, running.call);
-    return;
-  }
+  if (running.gate !== undefined && isFlashback(running.call))
+    return onGatePassed(turn, running, running.call);
+  noteEmptied(turn, running);
   wakeWaiters(turn, running.released, (woken) => retry(turn, woken));
   const replica = turn.replicas.get(running.region);
   assert(running.response !== undefined, "a replicated write has its response");
