@@ -53,14 +53,17 @@ test("a count fetches no keys, and sees expiry, limits and the transaction's own
         await parcels.put(t, [i], { code: `c${i}`, depot: "d" }, i < 10 ? { expireInMs: 50 } : {});
     });
     await ports.clock.sleep(200, undefined);
-    for (const { client, seen } of [observed(ports), observed(ports, asToOlderStore)]) {
+    for (const rewrite of [undefined, asToOlderStore]) {
+      const { client, seen } = observed(ports, rewrite);
       assert.is(await byDepot.count(client), 90);
       seen.pairs = 0;
-      assert.equal([await parcels.count(client), await byDepot.count(client)], [90, 90]);
-      assert.ok(seen.pairs === 4 || seen.pairs === 180, `${seen.pairs} pairs`);
+      // Another test of this process may have imported `rutile/sim`, which wraps a client's scans.
+      const now = await client.snapshot();
+      assert.equal([await parcels.count(now), await byDepot.count(now)], [90, 90]);
+      assert.is(seen.pairs, rewrite === undefined ? 4 : 180);
       for (const reverse of [false, true])
         for (const limit of [0, 1, 7, 90, 91])
-          assert.is(await parcels.count(client, { limit, reverse }), Math.min(limit, 90));
+          assert.is(await parcels.count(now, { limit, reverse }), Math.min(limit, 90));
       const t = await client.begin();
       await parcels.delete(t, [50]);
       await parcels.delete(t, [5]);
