@@ -45,6 +45,9 @@ export function show(concurrency: Concurrency, added: readonly MemoryLock[]): Co
 export function forget(concurrency: Concurrency, gone: readonly MemoryLock[]): Concurrency {
   if (gone.length === 0) return concurrency;
   const { maxTs, locks } = concurrency;
+  // The locks of one command come and go together.
+  if (gone.length === locks.size && tree.get(locks, gone[0]!.key) === gone[0])
+    return { maxTs, locks: tree.empty() };
   const run = tree.edit(locks);
   // Keys mostly ascend, and a leaf gives up its last entry fastest.
   for (let i = gone.length - 1; i >= 0; i--) run.remove(gone[i]!.key);

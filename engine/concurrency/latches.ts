@@ -59,6 +59,7 @@ export function release(
 ): { readonly latches: Latches; readonly granted: readonly Ticket[] } {
   const holder = idMap.get(latches.holders, ticket);
   assert(holder !== undefined, "only the holder of latches releases them");
+  if (latches.holders.size === 1) return { latches: noLatches(), granted: [] };
   const queues = tree.edit(latches.queues);
   let holders = idMap.remove(latches.holders, ticket);
   const granted: Ticket[] = [];

@@ -297,7 +297,7 @@ test("a scan of an index and waiting writes fetch a few MiB of records at a time
     for await (const _ of files.indexes.bySize.scan(client)) break;
     assert.equal(fetched(), [4]);
     assert.equal(await idsOf(files.indexes.bySize.scan(client)), ids);
-    assert.equal(fetched(), [4, 4, 1]);
+    assert.equal(fetched(), [4, 4], "a get reads the ninth");
     await client.transaction((t) => Promise.all(ids.map((id) => files.delete(t, [id]))));
     assert.ok(Math.max(...fetched()) <= 4);
   }));

@@ -346,9 +346,8 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/mvcc/key/prewrite.ts",
-        find: "{ ...inTwoPhases, lock: { ...lock, minCommitTs }, minCommitTs };",
-        replace:
-          "{ ...inTwoPhases, lock: { ...lock, minCommitTs }, minCommitTs: nextTimestamp(txn.startTs) };",
+        find: "lock: dated, replaced, longValue, minCommitTs };",
+        replace: "lock: dated, replaced, longValue, minCommitTs: nextTimestamp(txn.startTs) };",
       },
     ],
     scenarios: ["mvcc-storage", "isolation", "late-calls"],

@@ -5,7 +5,13 @@
  */
 import { type Key, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
 import { checkKeySize, type KeyValue, type Pair } from "../bytes.ts";
-import { INTERNALS, type Pairs, type ReaderInternals, userPairs } from "../reads/internals.ts";
+import {
+  INTERNALS,
+  type Pairs,
+  type ReaderInternals,
+  type StoredPair,
+  userPairs,
+} from "../reads/internals.ts";
 import { type ReadOptions, type ScanOptions, Snapshot } from "../reads/snapshot.ts";
 import type { SnapshotOptions } from "../reads/snapshot.ts";
 import { type Pages, pagesOf } from "../routing/paging.ts";
@@ -38,7 +44,9 @@ export async function getPairs(
   let found: Pairs | undefined;
   await cluster.trace("batchGet", undefined, async () => {
     for (const key of keys) checkKeySize(key.length);
-    found = await source.getPairs([...new Set(keys)], options, needCommitTs);
+    found = await (keys.length === 1 && reader instanceof Snapshot
+      ? getOne(reader, keys[0]!, options, needCommitTs)
+      : source.getPairs([...new Set(keys)], options, needCommitTs));
     // The subscribers of the tracing channel get the result of the public method.
     return cluster.ports.observer?.isTraced?.() === true ? userPairs(found) : undefined;
   });
@@ -71,6 +79,19 @@ export const pairOf = (pair: KeyValue): Pair => ({
   ...pair,
   key: keyFromBytes(pair.key),
 });
+
+/** A get costs the client and the store less than a batch of one key. */
+async function getOne(
+  snapshot: Snapshot,
+  key: Key,
+  options: Options,
+  needCommitTs: boolean,
+): Promise<Pairs> {
+  const response = await snapshot.getVersion(snapshot.backoff(options), key, needCommitTs);
+  const { notFound, value, expiresAtMs, commitTs } = response;
+  const pairs = new Map<Key, StoredPair>();
+  return notFound ? pairs : pairs.set(key, { key, value, expiresAtMs, commitTs });
+}
 
 const internalsOf = (reader: object): ReaderInternals<Options> =>
   (reader as { [INTERNALS](): ReaderInternals<Options> })[INTERNALS]();

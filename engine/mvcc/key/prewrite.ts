@@ -250,5 +250,8 @@ function withCommitTs(
   const floor = maxTimestamp(maxTimestamp(txn.maxTs, txn.startTs), txn.forUpdateTs);
   const minCommitTs = maxTimestamp(lock.minCommitTs, nextTimestamp(floor));
   const isTooLate = txn.maxCommitTs !== ZERO_TIMESTAMP && minCommitTs > txn.maxCommitTs;
-  return isTooLate ? inTwoPhases : { ...inTwoPhases, lock: { ...lock, minCommitTs }, minCommitTs };
+  if (isTooLate) return inTwoPhases;
+  const { replaced, longValue } = inTwoPhases;
+  const dated = lock.minCommitTs === minCommitTs ? lock : { ...lock, minCommitTs };
+  return { type: "locked", lock: dated, replaced, longValue, minCommitTs };
 }
