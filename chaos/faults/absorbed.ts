@@ -1,5 +1,6 @@
 /** Keeps the faults of `--faults absorbed` within what the client of a request hides. */
 import type { Exchange } from "../relay/exchange.ts";
+import { CATALOG, type Choice } from "./catalog.ts";
 import type { Fault } from "./choices.ts";
 import type { Kind, Mix } from "./kinds.ts";
 import type { Target } from "./traffic/targets.ts";
@@ -17,7 +18,11 @@ export const patienceMs = ({ timeoutMs }: Exchange): number =>
  * Whether the request's client hides an absorbed kind. A change of a region outlasts its request,
  * so it is kept from all calls whose client may later fail a scan.
  */
-export function isHidden(kind: Kind, { exchange: { habits, call } }: Target): boolean {
+export function isHidden(kind: Kind, { exchange: { habits, call, timeoutMs } }: Target): boolean {
+  // A store may make requests wait for the change, whatever the relay does.
+  const outlasts = ({ costMs }: Choice): boolean =>
+    typeof costMs === "number" && costMs > timeoutMs;
+  if (CATALOG[kind].choices.some(outlasts)) return false;
   const isRaw = call.method.startsWith("Raw");
   if (kind === "move")
     return !habits.rawScanNeedsReplicas && (isRaw || !habits.snapshotScanNeedsReplica);

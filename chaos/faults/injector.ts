@@ -7,6 +7,7 @@
  * 4. That fault acts (`acts/running.ts`), or the call is passed on.
  * 5. Its success ends the waits of the faults that wait for such a call (`acts/waits.ts`).
  */
+import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { ResponseFields } from "../../sim/frontends/simulation/calls/requests.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { type Intercept, isSuccess, LOST, type Outcome } from "../relay/exchange.ts";
@@ -36,6 +37,15 @@ export interface Acted {
   readonly effect: () => string;
 }
 
+/** The calls with which a program's transaction can begin. */
+const TRANSACTIONAL: readonly TikvCall["method"][] = [
+  "KvGet",
+  "KvBatchGet",
+  "KvScan",
+  "KvPrewrite",
+  "KvPessimisticLock",
+];
+
 export class Injector {
   readonly traffic: Traffic = new Traffic();
   readonly time: FaultTime = new FaultTime();
@@ -45,6 +55,8 @@ export class Injector {
   readonly #waits = new Waits();
   readonly #expiredLocks = new ExpiredLocks();
   readonly #running = new Running((error) => this.#fail(error));
+  /** The requests with a deadline whose client has left before their answer. */
+  readonly #abandoned = new WeakSet<Target>();
   /** Defined while the program runs. */
   #draw: Draw | undefined;
 
@@ -66,7 +78,7 @@ export class Injector {
   }
 
   readonly intercept: Intercept = async (exchange) => {
-    this.traffic.hasTransactions ||= exchange.call.method.startsWith("Kv");
+    this.traffic.hasTransactions ||= TRANSACTIONAL.includes(exchange.call.method);
     if (this.traffic.ownCalls.has(exchange) || this.#draw === undefined) return exchange.forward();
     this.traffic.calls += 1;
     const startMs = this.time.elapsedMs;
@@ -77,6 +89,7 @@ export class Injector {
     const isFinal = outcome.ok && !(outcome.response as ResponseFields).regionError;
     // A delayed attempt may end after its repeat.
     if (txn && txn.attempts === attempt) txn.isAnswered = isFinal && exchange.isOpen();
+    if (!exchange.isOpen() && exchange.timeoutMs < Infinity) this.#abandoned.add(target);
     const nowMs = this.time.elapsedMs;
     this.traffic.defects.noteAnswer(target, outcome, nowMs - startMs);
     this.traffic.activity.note(target, outcome, nowMs);
@@ -151,7 +164,9 @@ export class Injector {
     if (commits && CATALOG[fault.kind].isHarmless !== true) txn!.hasFaultAtCommit = true;
     if (CATALOG[fault.kind].isHarmless !== true) this.traffic.retries.noteFault(target);
     this.traffic.defects.noteFault(fault, target);
-    const effect = (): string => describeEffect(target, own());
+    const deadline = `; its client stopped waiting, with a deadline of ${Math.round(target.exchange.timeoutMs)} ms`;
+    const effect = (): string =>
+      describeEffect(target, own()) + (this.#abandoned.has(target) ? deadline : "");
     const [request, keys] = [describeTarget(target), namedKeys(target)];
     this.#onActed({ fault, atMs, request, keys, txn, commits, effect });
   }

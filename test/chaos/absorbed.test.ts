@@ -64,6 +64,11 @@ test("a hold ends well before a stated deadline, unless errors are wanted", asyn
   assert.ok((await longest(KINDS, 200)) >= 1.5);
 });
 
+test("a short deadline is spared the changes that usually take longer", async () => {
+  const drawn = await drawnFor("java", "RawGet", ABSORBED, 200);
+  assert.equal(new Set(drawn.map(({ kind }) => kind)), new Set(["hold", "split"]));
+});
+
 test("a request does not wait for a slow change, which then does not cover it", async () => {
   let finish = (): void => undefined;
   const slow = new Promise<void>((resolve) => (finish = resolve));
@@ -114,6 +119,13 @@ test("a report names a border at a raw key, and a missed deadline", async () => 
   const java = relayOf(replaying([late]), "java");
   await java.call("RawPut", { key: "key", context: { maxExecutionDurationMs: 10 } });
   assert.match(java.injector.traffic.defects.describe().join("\n"), /deadline.* 10 ms.\n.*-Dtikv/);
+});
+
+test("the line of a fault names the deadline of a client that has stopped waiting", async () => {
+  const { call, state, acted } = relayOf(replaying([fault("hold", "write key", { seconds: 0 })]));
+  state.isOpen = false;
+  await call("RawPut", { key: "key", context: { maxExecutionDurationMs: 1000 } });
+  assert.match(acted[0]!.effect(), /stopped waiting, with a deadline of 1000 ms$/);
 });
 
 test("a merge that has only split its region counts as a split", async () => {

@@ -99,7 +99,7 @@ test("every sort is claimed only if none is left out, and the claim lists them",
   assert.match(crowded.summary(), "Only the first are counted");
 });
 
-test("Java's warm-up and probes, and client-go's timers, are not the program", async () => {
+test("Java's warm-up and probes, and periodic calls, are not the program", async () => {
   const always: Draw = ({ site }) => fault("busy", site);
   const java = relayOf(always, "java");
   const context = { traceContext: Uint8Array.of(1) };
@@ -107,7 +107,7 @@ test("Java's warm-up and probes, and client-go's timers, are not the program", a
     assert.ok((await java.call(method, { context })).ok);
   await java.call("RawGet", { key: "start of a region" });
   const go = relayOf(always, "go");
-  await go.call("GetStoreSafeTS", {});
+  for (const method of ["GetStoreSafeTS", "KvScanLock"] as const) await go.call(method, {});
   for (const { acted, injector } of [java, go])
     assert.equal([acted, injector.traffic.calls], [[], 0]);
   await java.call("RawGet", { key: "key", context });

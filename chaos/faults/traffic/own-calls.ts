@@ -9,8 +9,12 @@ interface Fields {
   readonly key?: string;
 }
 
-/** client-go sends these on a timer. */
-const PERIODIC: readonly TikvCall["method"][] = ["GetStoreSafeTS", "GetHealthFeedback"];
+/** client-go and the garbage collector send these on a timer. */
+const PERIODIC: readonly TikvCall["method"][] = [
+  "GetStoreSafeTS",
+  "GetHealthFeedback",
+  "KvScanLock",
+];
 
 /** Equal for the attempts of one call, and for no other. Undefined if the client marks none. */
 export function traceOf({ call, habits }: Exchange): string | undefined {
