@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { STORE_DIRECTORY } from "../../../runtime/embedded/directory.ts";
 import { Backoff } from "../../../engine/client/calls/backoff.ts";
 import { MANIFEST } from "../../../engine/client/backup/manifest.ts";
+import { ClientError } from "../../../engine/client/errors.ts";
 import { Cluster } from "../../../engine/client/routing/cluster.ts";
 import { withKeyspaceName } from "../../../engine/client/keyspaces/keyspace-errors.ts";
 import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
@@ -57,12 +58,21 @@ export async function withEmbedded<T>(
   { timeout, readOnly = false }: SessionFlags,
 ): Promise<T> {
   const { openForTool } = await import("../../../runtime/embedded/tools.ts");
-  const { cluster, database } = await openForTool(directory, readOnly, Number(timeout));
+  const { cluster, database } = await openForTool(directory, readOnly, Number(timeout)).catch(
+    namingOwnFile,
+  );
   try {
     return await work(cluster);
   } finally {
     await database.close();
   }
+}
+
+/** A command opens a database once, so only the user's file can have done so before. */
+function namingOwnFile(error: unknown): never {
+  if (error instanceof ClientError && error.message.includes("in use by this process"))
+    error.message = `${error.message.split(". ")[0]}, because the file with the collections opens it: move them to a file that does not, or open it with { shared: true }`;
+  throw error;
 }
 
 export async function withSession<T>(
