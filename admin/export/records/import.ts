@@ -29,8 +29,11 @@ interface Counts {
   expired: number;
 }
 
-/** While one waits for the disk or the network, the next is prepared. */
-const TRANSACTIONS_IN_FLIGHT = 4;
+/**
+ * While a cluster commits one transaction, the next is prepared. An embedded store shares the
+ * command's thread, so a second one would only keep more data alive.
+ */
+const CLUSTER_TRANSACTIONS = 2;
 
 export async function importRecords(
   path: string,
@@ -55,7 +58,13 @@ export async function importRecords(
       const extremes = new Extremes();
       const checked = await checkTarget(job, extremes);
       await extremes.probe(data);
-      await write(job, checked, extremes.tooLargeForSome, counts);
+      const isSerial = checked.needsOrder || flags.dataDir !== undefined;
+      await write(
+        job,
+        { ...checked, inFlight: isSerial ? 1 : CLUSTER_TRANSACTIONS },
+        extremes.tooLargeForSome,
+        counts,
+      );
     }).catch(namingMigrate(flags.collection));
   } catch (error) {
     if (error instanceof CommandError || error instanceof ClientError)
@@ -83,7 +92,7 @@ function outcomeOf(error: CommandError | ClientError, { records }: Counts): stri
 /** `largest` is written first: if a store refuses it for its size, nothing is written. */
 async function write(
   job: Job,
-  { overlapping, needsOrder }: Checked,
+  { overlapping, needsOrder, inFlight }: Checked & { readonly inFlight: number },
   largest: NumberedPair | undefined,
   counts: Counts,
 ): Promise<void> {
@@ -100,8 +109,7 @@ async function write(
       writing.catch(() => undefined);
       running.push(writing);
       // The first write stores the definition, or finds that the declaration does not fit it.
-      const limit =
-        needsOrder || counts.records + counts.present === 0 ? 1 : TRANSACTIONS_IN_FLIGHT;
+      const limit = counts.records === 0 ? 1 : inFlight;
       if (running.length >= limit) await running.shift();
     }
     await Promise.all(running);

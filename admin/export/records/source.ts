@@ -94,8 +94,7 @@ export class Source {
       yield* blocks;
     }
     if (firstLine.includes("\0")) usage("the file is not UTF-8 text: save it as UTF-8");
-    const isJson = /^(\{|\[\s*(\{|$))/.test(firstLine) && !/\.[ct]sv$/i.test(this.#path);
-    if (!isJson) return yield* this.#ofCsv(all(), firstLine);
+    if (!isJsonFile(this.#path, firstLine)) return yield* this.#ofCsv(all(), firstLine);
     if (firstLine.startsWith("["))
       usage("the file is a JSON array: put one record on each line, as jq -c '.[]' does");
     if (this.#mapping.types.size > 0) usage("--types is for CSV, and the file has JSON Lines");
@@ -183,6 +182,11 @@ export class Source {
     const text = `${this.place(line, path.length === 0 ? [] : [path.join(".")])}: ${issue?.message ?? error.message}`;
     return new LineError(error instanceof CommandError ? error.status : EXIT.usage, text);
   }
+}
+
+function isJsonFile(path: string, firstLine: string): boolean {
+  if (/\.[ct]sv$/i.test(path)) return false;
+  return /\.(nd)?jsonl?$/i.test(path) || /^(\{|\[\s*(\{|$))/.test(firstLine);
 }
 
 /** `parseRecordJson` tags an integer that no number holds. */
