@@ -102,8 +102,10 @@ async function withTarget(
   { isAscending, bytes }: Input,
   work: (data: DataSet) => Promise<void>,
 ): Promise<void> {
-  const { dataDir, cf } = flags;
-  if (dataDir !== undefined && cf === undefined && isAscending && bytes >= MIN_INGESTED_BYTES) {
+  const { dataDir, cf, repair } = flags;
+  // A repair that fails must not discard the database.
+  const mayIngest = isAscending && bytes >= MIN_INGESTED_BYTES && repair === undefined;
+  if (dataDir !== undefined && cf === undefined && mayIngest) {
     const { isVacant } = await import("../../runtime/embedded/restore.ts");
     if (isVacant(dataDir)) return withNewDataSet({ ...flags, dataDir }, work);
   }

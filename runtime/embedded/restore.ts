@@ -1,5 +1,5 @@
 /** Restores a backup into an embedded database. A new one appears only when it is complete. */
-import { existsSync, statSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { openChain } from "../../engine/client/backup/chain.ts";
@@ -108,8 +108,13 @@ export async function withTargetDatabase<T>(
 }
 
 /** Whether `withTargetDatabase` can make a new database in `path`. */
-export const isVacant = (path: string): boolean =>
-  !existsSync(path) || (statSync(path).isDirectory() && otherEntry(entriesOf(path)) === undefined);
+export function isVacant(path: string): boolean {
+  try {
+    return otherEntry(entriesOf(path)) === undefined;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "ENOENT";
+  }
+}
 
 /** The first of a directory's entries that no interrupted restore has left. */
 const otherEntry = (names: readonly string[]): string | undefined =>

@@ -130,7 +130,9 @@ test("another record needs --overwrite, and a taken unique value is refused befo
   assert.match(await imported("a,1,c2,1,\na,2,c3,1,", " --overwrite"), /^4 .*must come first/);
   assert.is((await entriesOf(ctl.path, "items")).length, 2);
   assert.match(await imported("a,2,c3,1,\na,1,c2,1,", " --overwrite"), /^0 imported 2 records/);
-  await ctl.says(`get ["c2"] --index byCode ${through("items")}`, /key \["a",1\]/);
+  const file = join(folder, "by-code.jsonl");
+  await ctl(`export ${file} --index byCode --prefix ["c2"] ${through("items")}`);
+  assert.is(readFileSync(file, "utf8"), '{"key":["a",1],"value":{"code":"c2","euros":1}}\n');
 });
 
 test("an export gives equal records back, with dates, bytes, big integers and expiry", async () => {

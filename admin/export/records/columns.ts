@@ -196,7 +196,7 @@ function converted({ name, convert }: Column, text: string, line: number): unkno
 }
 
 function noKey(): never {
-  throw new Error("is empty, but belongs to the key");
+  throw new Error("is empty, but belongs to the key: fill it, or delete a row that is no record");
 }
 
 const listed = (names: readonly string[]): string =>
