@@ -38,10 +38,12 @@ export const rutileSystem = (name: string, checkout: string, mode: Mode): System
     mkdirSync(directory);
     const plan = { directory, pds: 1, stores: replicasOf(mode) } as const;
     const cluster = await startCluster({ ...plan, firstCli: cliOf(checkout) });
+    const nodes = [...cluster.stores, ...cluster.pds];
     return {
       target: { type: "cluster", checkout, endpoints: cluster.endpoints },
-      pids: [...cluster.pds, ...cluster.stores].map((node) => node.pid()!),
-      stop: () => cluster.stop(),
+      pids: nodes.map((node) => node.pid()!),
+      // The data is not needed, and a store that is asked to stop first hands over its leaders.
+      stop: async () => void (await Promise.all(nodes.map((node) => node.kill()))),
     };
   },
 });
