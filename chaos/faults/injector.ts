@@ -93,7 +93,7 @@ export class Injector {
     const nowMs = this.time.elapsedMs;
     this.traffic.defects.noteAnswer(target, outcome, nowMs - startMs);
     this.traffic.activity.note(target, outcome, nowMs);
-    this.traffic.tallies.noteAnswer(target, isFinal);
+    this.traffic.tallies.noteAnswer(target, isFinal && exchange.isOpen());
     return outcome;
   };
 

@@ -58,6 +58,15 @@ test("the coverage counts calls without their repeats, and names the spared sort
   ]);
 });
 
+test("a raw call whose answer came too late for its client counts once", async () => {
+  const { call, state, injector } = relayOf(replaying([]), "go");
+  for (const isOpen of [false, true, true]) {
+    state.isOpen = isOpen;
+    await call("RawPut", { key: "key" });
+  }
+  assert.is(injector.traffic.tallies.coverage.operations.write.total, 2);
+});
+
 test("one of many tables or tests does not cover the others", async () => {
   const tables = await summaryOf(
     names(16).map((name) => `shop/${name}/1`),
