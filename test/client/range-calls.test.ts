@@ -122,6 +122,33 @@ test("the lock of a key that does not exist delays no deletion", () =>
     assert.is(await client.deleteRange({ prefix: "locked/" }), 1);
   }));
 
+test("a count includes a commit of which only the lock is stored", () =>
+  cluster.run(async (client, ports) => {
+    await fill(client, "async/", 10);
+    const key = Key("async/1004a");
+    await send(libraryOf(cluster.world, ports).cluster, key, "KvPrewrite", {
+      mutations: [Mutation.make({ key, value: Uint8Array.of(1) })],
+      primaryLock: key,
+      startVersion: await client.timestamp(),
+      lockTtl: 1,
+      useAsyncCommit: true,
+    });
+    await ports.clock.sleep(10, undefined);
+    assert.is(await countKeys(await client.snapshot(), { prefix: "async/" }), 11);
+  }));
+
+test("a write after the count of a chunk refuses it, and ordinary batches follow", () =>
+  cluster.run(async (own, ports) => {
+    await fill(own, "changed/", 10);
+    const tikv: Ports["transport"]["tikv"] = async (address, call, options) => {
+      if (call.method === "KvPrewrite" && call.request.range) await own.put("changed/1004a", "new");
+      return await ports.transport.tikv(address, call, options);
+    };
+    const { client, seen } = observed({ ...ports, transport: { ...ports.transport, tikv } });
+    assert.is(await client.deleteRange({ prefix: "changed/" }), 11);
+    assert.equal(sizesOf(seen.prewrites), ["range 10", "keys 11"]);
+  }));
+
 test("a chunk whose reply is lost is counted once, also after a split", () =>
   cluster.run(async (own, ports) => {
     for (const splits of [false, true]) {
