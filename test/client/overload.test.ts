@@ -78,7 +78,7 @@ for (const [reason, deadline] of Object.entries(DEADLINES)) {
       );
       // These keys lie outside the ranges in which later tests delete raw keys.
       await writer.transaction(async (t) => {
-        for (let i = 0; i < 300; i++) await t.put(`g${i}`, "v");
+        for (let i = 0; i < 2100; i++) await t.put(`g${i}`, "v");
       });
       const calls: ((options: ReadOptions) => Promise<unknown>)[] = [
         (options) => raw.batchPut(pairs, options),

@@ -61,6 +61,7 @@ test("a count fetches no keys, and sees expiry, limits and the transaction's own
       const now = await client.snapshot();
       assert.equal([await parcels.count(now), await byDepot.count(now)], [90, 90]);
       assert.is(seen.pairs, rewrite === undefined ? 4 : 180);
+      assert.is(await parcels.count(now, { pageSize: 2 }), 90);
       for (const reverse of [false, true])
         for (const limit of [0, 1, 7, 90, 91])
           assert.is(await parcels.count(now, { limit, reverse }), Math.min(limit, 90));

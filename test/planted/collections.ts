@@ -164,13 +164,6 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     "of [...(from ?? [])].slice(0, 1))",
   ),
   bug(
-    "IX15",
-    "the count of an index ends after its first page",
-    "counts.ts",
-    "if (!isFull) break;",
-    "if (!isFull || count > 0) break;",
-  ),
-  bug(
     "IX16",
     "a write relies on its lease after the collection has been deleted",
     "definition.ts",

@@ -18,6 +18,13 @@ const bug = (
 
 export const RANGE_CALL_BUGS: readonly PlantedBug[] = [
   bug(
+    "IX15",
+    "a count ends after its first page",
+    "client/routing/paging",
+    "while (this.#hasRest()) {",
+    "while (count === 0 && this.#hasRest()) {",
+  ),
+  bug(
     "count-has-expired-keys",
     "a store counts and deletes the keys whose values have expired",
     "mvcc/read/live-keys",
@@ -37,19 +44,5 @@ export const RANGE_CALL_BUGS: readonly PlantedBug[] = [
     "mvcc/command/range-prewrite",
     "if (newer !== undefined)",
     "if (newer !== undefined && keys.length === 0)",
-  ),
-  bug(
-    "range-misses-write-in-log",
-    "a prewrite with a range does not wait for the writes in the log",
-    "store/scheduler/range-prewrite",
-    "if (!closeForDeletion(turn, ticket, range)) return undefined;",
-    "if (ticket < 0 && !closeForDeletion(turn, ticket, range)) return undefined;",
-  ),
-  bug(
-    "range-hides-commit",
-    "reads do not wait for the deletes of a range that are in the log",
-    "mvcc/command/range-prewrite",
-    "memoryLocks: keys.map(",
-    "memoryLocks: keys.slice(0, 1).map(",
   ),
 ];

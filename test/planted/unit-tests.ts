@@ -48,6 +48,11 @@ export const GROUPS: readonly Group[] = [
     IX21: ["client/collection-refusals", "a repair names its duplicates"],
     IX22: ["client/collection-refusals", "nested prefixes are refused"],
   }),
+  unkept("The scenario `range-calls` makes these calls, but no failing seed is kept.", {
+    IX15: ["client/range-calls", "a count fetches no keys"],
+    "count-passes-locks": ["client/range-calls", "only the lock is stored"],
+    "range-misses-commit": ["client/range-calls", "a write after the count of a chunk"],
+  }),
   unkept("The scenario `protocol-transactions` makes these calls, but no failing seed is kept.", {
     V02: ["store/other-kind", "only in the log"],
     V03: ["store/other-kind", "looks like a version"],
