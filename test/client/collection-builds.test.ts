@@ -1,7 +1,7 @@
 /** What `build` and `check` cost, counted in commits, fetched records and computed entries. */
 import * as assert from "uvu/assert";
 import { ClientError, codecs, collection } from "../../runtime/client/index.ts";
-import type { Ports } from "../../engine/client/ports.ts";
+import { Snapshot } from "../../engine/client/reads/snapshot.ts";
 import { suite } from "../harness.ts";
 import { EXACT, failure, observed, releases } from "./collection-support.ts";
 import { SimulatedCluster } from "./simulated.ts";
@@ -36,6 +36,29 @@ test("sorted runs keep expiry, take few commits, and find duplicates in and acro
     for (const index of [byCode, byDepot]) assert.equal(await index.check(client), EXACT);
   }));
 
+test("a record that is deleted after a sorted run has read it gets no entry", () =>
+  cluster.run(async (client, given) => {
+    const { plain, parcels } = releases();
+    for (const id of [1, 2]) await plain.put(client, [id], { code: `c${id}`, depot: "x" });
+    let isDeleted = false;
+    const tikv: typeof given.transport.tikv = async (address, call, options) => {
+      const answer = await given.transport.tikv(address, call, options);
+      if (
+        call.method !== "KvScan" ||
+        call.request.keyOnly ||
+        call.request.startKey.includes("byDepot") ||
+        isDeleted
+      )
+        return answer;
+      isDeleted = true;
+      await parcels.delete(client, [2]);
+      return answer;
+    };
+    const { byDepot } = parcels.indexes;
+    await byDepot.build(cluster.clientOf({ ...given, transport: { ...given.transport, tikv } }));
+    assert.equal([isDeleted, await byDepot.count(client)], [true, 1]);
+  }));
+
 test("a check and a repair compute the entries of a record a few times, however many it has", () =>
   cluster.run(async (client) => {
     const words = Array.from({ length: 200 }, (_, i) => i);
@@ -58,18 +81,22 @@ test("a check and a repair compute the entries of a record a few times, however 
   }));
 
 test("a check whose snapshot expires goes on with new ones", () =>
-  cluster.run(async (client, given) => {
+  cluster.run(async (client) => {
     const { parcels, bypass } = releases();
     for (const id of [1, 2]) await parcels.put(client, [id], { code: `c${id}` });
     await bypass.put(client, [2], { code: "other" });
+    const page = Reflect.get(Snapshot.prototype, "page");
+    // Both passes of the survey scan twice.
     for (const failing of [1, 2, 3, 4]) {
       let scans = 0;
-      const tikv: Ports["transport"]["tikv"] = (address, call, options) =>
-        call.method === "KvScan" && ++scans === failing
-          ? Promise.reject(new ClientError("expired", "below the safe point"))
-          : given.transport.tikv(address, call, options);
-      const own = cluster.clientOf({ ...given, transport: { ...given.transport, tikv } });
-      assert.equal(await parcels.indexes.byCode.check(own), { ...EXACT, missing: 1, stale: 1 });
+      Snapshot.prototype.page = function (...given) {
+        if (++scans !== failing) return page.apply(this, given);
+        return Promise.reject(new ClientError("expired", "below the safe point"));
+      };
+      const found = await parcels.indexes.byCode
+        .check(client)
+        .finally(() => (Snapshot.prototype.page = page));
+      assert.equal(found, { ...EXACT, missing: 1, stale: 1 });
     }
   }));
 

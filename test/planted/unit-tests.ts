@@ -42,6 +42,8 @@ export const GROUPS: readonly Group[] = [
     IX40: ["client/collection-write-costs", "a locked update writes no unchanged entry"],
     IX41: ["client/collection-calls", "concurrent calls in a transaction give the results"],
     IX12: ["client/collection-releases", "an interrupted build is continued"],
+    IX30: ["client/collection-builds", "a record that is deleted after"],
+    IX31: ["client/collection-builds", "a check and a repair compute"],
     IX18: ["client/collection-refusals", "an unbuilt unique index refuses puts"],
     IX19: ["client/collection-refusals", "a changed `of` refuses"],
     IX20: ["client/collection-refusals", "a marked index answers lookups"],
