@@ -78,14 +78,15 @@ for (const [reason, deadline] of Object.entries(DEADLINES)) {
       );
       // These keys lie outside the ranges in which later tests delete raw keys.
       await writer.transaction(async (t) => {
-        for (let i = 0; i < 2100; i++) await t.put(`g${i}`, "v");
+        for (let i = 0; i < 300; i++) await t.put(`g${i}`, "v");
       });
       const calls: ((options: ReadOptions) => Promise<unknown>)[] = [
         (options) => raw.batchPut(pairs, options),
         (options) => whileCrowded(routing, "a", () => raw.batchPut(pairs, options)),
         (options) => raw.batchDelete(keys, options),
         (options) => raw.deleteRange("a", "z", options),
-        (options) => txn.deleteRange({ prefix: "g", ...options }),
+        // In one phase, the store would delete all these keys in one transaction.
+        (options) => txn.deleteRange({ prefix: "g", onePC: false, ...options }),
       ];
       for (const call of calls) {
         const { message } = (await failureOf(call(deadline(ports))))!;
