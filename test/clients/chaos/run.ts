@@ -71,8 +71,8 @@ export class Run {
   readonly #probe = new OutageProbe(this.#cluster);
   /** The trials that the fault of their round is aimed at. */
   readonly #aimed = new Set<Trial>();
-  /** By the request of a drawn fault, its trial. */
-  readonly #drawn = new WeakMap<object, Trial>();
+  /** By the site and number of a drawn fault, its trial. */
+  readonly #drawn = new Map<string, Trial>();
   /** By a transaction's start timestamp, its trial. Some of its requests name no key. */
   readonly #owners = new Map<bigint | undefined, Trial>();
   readonly #running: Promise<void>[] = [];
@@ -209,12 +209,12 @@ export class Run {
     const { moment, variant, seconds: all = [0] } = pickWeighted(this.#random, choices);
     const seconds = this.#plan.isShort ? Math.min(...all) : pick(this.#random, all);
     const fault = { kind, site, number, moment, variant, seconds };
-    this.#drawn.set(fault, trial);
+    this.#drawn.set(`${fault.site} ${fault.number}`, trial);
     return fault;
   };
 
   #onActed(acted: Acted): void {
-    const trial = this.#drawn.get(acted.fault)!;
+    const trial = this.#drawn.get(`${acted.fault.site} ${acted.fault.number}`)!;
     const { kind, seconds } = acted.fault;
     this.#aimed.delete(trial);
     trial.round.acted = acted;
