@@ -100,8 +100,8 @@ test("times tell a repeat from a new call where a client does not mark it", () =
     const all = { count: 10, firstMs: 0, lastMs: 0, longestPauseMs: 0, ...attempts };
     return outagePolicy(target)(target, all, nowMs).type;
   };
-  assert.is(typeOf("go", {}, 41_000), "fail");
-  assert.is(typeOf("go", {}, 71_000), "new call");
+  assert.is(typeOf("go", {}, 85_000), "fail");
+  assert.is(typeOf("go", {}, 111_000), "new call");
   assert.is(typeOf("java", { lastMs: 9700, longestPauseMs: 400 }, 10_000), "fail");
   assert.is(typeOf("java", { lastMs: 9990, longestPauseMs: 400 }, 10_000), "new call");
   assert.is(typeOf("java", { lastMs: 9790, longestPauseMs: 2000 }, 10_000), "fail");

@@ -43,8 +43,8 @@ const RUST_ATTEMPTS = 11;
 const RUST_QUICK_ATTEMPTS = 4;
 /** client-go gives up a read or raw write at its first failure after 40 s of pauses. */
 const GO_GIVES_UP_MS = 40_000;
-/** The attempts themselves take time too, and much of it on a busy machine. */
-const GO_HAS_GIVEN_UP_MS = 70_000;
+/** The attempts take time too. With three stores on a busy machine, a call has lasted 85 s. */
+const GO_HAS_GIVEN_UP_MS = 110_000;
 /** client-go marks its repeats, but builds these requests anew after each lookup of the region. */
 const GO_UNMARKED: readonly TikvCall["method"][] = [
   "KvBatchGet",
