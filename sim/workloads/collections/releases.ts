@@ -56,6 +56,7 @@ export function layoutOf(
       return stored.version < version ? migrate(stored.parcel) : stored.parcel;
     },
     versionOf: (bytes) => Number(String.fromCharCode(bytes[0]!)),
+    isOld: (_, bytes) => codec.versionOf(bytes) < version,
     ...(writes < version && { encodeOlder: (_: Key, parcel: Parcel) => encoded(writes, parcel) }),
   };
   return new Layout({
