@@ -130,7 +130,11 @@ test("it refuses records that the declaration cannot read, a misspelled option a
     const [old, items] = [inEuros("odd"), inCents("odd")];
     await fill(client, old, 3);
     await old.put(client, [1], { name: "a", euros: 0.001 });
-    await failure(migrate(client, [items]), "refused", /cannot read 1 of its records.*\["odd",1\]/);
+    await failure(
+      migrate(client, [items]),
+      "refused",
+      /cannot read or index 1 of its records.*\["odd",1\]/,
+    );
     await failure(migrate(client, [items], { dryrun: true } as never), "misuse", /dryRun/);
     await failure(migrate(client, [old, items]), "misuse", /declared twice/);
     await failure(migrate(client, [client as never]), "misuse", /collection\(\)/);
@@ -139,8 +143,25 @@ test("it refuses records that the declaration cannot read, a misspelled option a
     await failure(
       migrate(client, [old], { drop: true }),
       "refused",
-      /cannot read 2 of its records/,
+      /cannot read or index 2 of its records/,
     );
+  }));
+
+test("a record that a build would reject stops it before the previous declaration is refused", () =>
+  cluster.run(async (client) => {
+    const old = inEuros("strict");
+    await fill(client, old, 3);
+    const indexes = { byName };
+    const mistakes = [
+      { indexes, value: z.object({ name: z.string(), colour: z.string() }) },
+      { indexes, key: ["string"] },
+      { indexes: { byName: { ...byName, of: (item: any) => [item.name.first.trim()] } } },
+    ];
+    for (const mistake of mistakes) {
+      const migration = migrate(client, [inEuros("strict", mistake)]);
+      await failure(migration, "refused", /changed nothing.*\n.*cannot read or index 3 of/);
+      await old.put(client, [0], { name: "a", euros: 1 });
+    }
   }));
 
 test("the plan says that a migration changes the entries of an index", () =>

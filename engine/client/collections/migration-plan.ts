@@ -28,6 +28,8 @@ interface Decision extends IndexPlan {
   readonly obstacle?: string;
 }
 
+const BUILDS: ReadonlySet<IndexPlan["action"]> = new Set(["build", "repair", "rebuild"]);
+
 export async function planMigration(
   client: TxnClient,
   layout: Layout,
@@ -41,10 +43,16 @@ export async function planMigration(
   const stored = bytes === undefined ? [] : decodeDefinition(title, bytes).indexes;
   const records = await countRecords(client, layout, layout.records, read);
   const survey: Survey = { old: 0, unreadable: 0, changed: new Set() };
-  if (options.repairOnly !== true) {
-    const outdated = [...layout.indexes.values()].filter(
-      ({ name }) => stateOf(layout, name, storedOf(stored, name)) === "outdated",
+  const decisionOf = (name: string): Decision =>
+    (options.repairOnly === true ? decideRepair : decide)(
+      { layout, name, stored: storedOf(stored, name), isChanged: survey.changed.has(name) },
+      options,
     );
+  const names = new Set([...layout.indexes.keys(), ...stored.map(({ name }) => name)]);
+  if (options.repairOnly !== true) {
+    const declared = [...layout.indexes.values()];
+    const built = declared.filter(({ name }) => BUILDS.has(decisionOf(name).action));
+    const outdated = declared.filter(({ name }) => decisionOf(name).state === "outdated");
     const report = (done: number): void =>
       options.onProgress?.({
         collection: title,
@@ -52,15 +60,9 @@ export async function planMigration(
         done,
         total: Math.max(done, records),
       });
-    await surveyRecords(client, layout, { outdated, survey, report }, retry);
+    await surveyRecords(client, layout, { built, outdated, survey, report }, retry);
   }
-  const names = new Set([...layout.indexes.keys(), ...stored.map(({ name }) => name)]);
-  const decisions = Array.from(names, (name) =>
-    (options.repairOnly === true ? decideRepair : decide)(
-      { layout, name, stored: storedOf(stored, name), isChanged: survey.changed.has(name) },
-      options,
-    ),
-  );
+  const decisions = Array.from(names, decisionOf);
   const hasWriteAs = layout.codec.encodeOlder !== undefined;
   const rewrites = survey.old > 0 && !hasWriteAs;
   const notes = decisions.flatMap(({ note }) => note ?? []);
@@ -72,7 +74,7 @@ export async function planMigration(
     refused.push(`A declaration of ${title} before version ${version} cannot read its records.`);
   if (survey.unreadable > 0)
     obstacles.push(
-      `The declaration of ${title} cannot read ${survey.unreadable} of its records. ` +
+      `The declaration of ${title} cannot read or index ${survey.unreadable} of its records. ` +
         `The first is this: ${survey.problem}.`,
     );
   const indexes = decisions.map(({ name, state, action }) => ({ name, state, action }));
@@ -80,27 +82,40 @@ export async function planMigration(
   return { collection: title, version, ...counts, rewrites, indexes, notes, refused, obstacles };
 }
 
+/**
+ * Decodes every record, and computes its entries in the `built` indexes. A build would find the
+ * same faults, but only after it has registered its index, which refuses the previous declaration.
+ */
 async function surveyRecords(
   client: TxnClient,
   layout: Layout,
   {
+    built,
     outdated,
     survey,
     report,
   }: {
+    readonly built: readonly IndexLayout[];
     readonly outdated: readonly IndexLayout[];
     readonly survey: Survey;
     readonly report: (done: number) => void;
   },
   retry: RetryOptions,
 ): Promise<void> {
+  const { codec } = layout;
   const step = stepOptions(retry);
   const examine = async (reader: Reader, pairs: readonly Pair[]) => {
     const old: Pair[] = [];
     const problems: string[] = [];
-    for (const record of await ownRecords(reader, layout, pairs, step)) {
+    const own = new Set(await ownRecords(reader, layout, pairs, step));
+    // A build takes each key of the range for a record.
+    for (const record of built.length > 0 ? pairs : own) {
+      const { key, value } = record;
       try {
-        if (layout.codec.isOld?.(record.key, record.value) === true) old.push(record);
+        codec.checkKey(key);
+        const decoded = codec.decode(key, value);
+        for (const index of built) index.entriesOf(key, decoded);
+        if (own.has(record) && codec.isOld?.(key, value) === true) old.push(record);
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
         problems.push(error.message);
