@@ -3,6 +3,7 @@ import * as assert from "uvu/assert";
 import { z } from "zod";
 import type { Key } from "../../engine/base/bytes.ts";
 import { whileMarked } from "../../engine/client/collections/marks.ts";
+import { encodeDefinition } from "../../engine/client/collections/stored-index.ts";
 import {
   codecs,
   collection,
@@ -123,6 +124,22 @@ test("it drops or replaces a stored index only on request, and otherwise changes
     assert.equal(stepsOf(plans), ["byCode different rebuild", "byDepot undeclared drop"]);
     await next.put(client, [2], { code: "a" });
     assert.equal(await idsOf(next.indexes.byCode.scan(client)), [1, 2]);
+  }));
+
+test("it deletes the entries that an interrupted drop has left", () =>
+  cluster.run(async (client) => {
+    const indexes = { byName, "é\0": byName };
+    const [old, items] = [inEuros("left", { indexes }), inEuros("left")];
+    await fill(client, old, 3);
+    // A drop removes the index from the definition before it deletes the entries.
+    const definition = Buffer.from("\x02left\0\xfe", "latin1");
+    await client.put(definition, encodeDefinition({ indexes: [] }));
+    const plans = await migrate(client, [items]);
+    assert.equal(stepsOf(plans), ["byName dropping none", "é\0 dropping none"]);
+    assert.match(plans[0]!.notes[0]!, /still has entries/);
+    await migrate(client, [items], { drop: true });
+    assert.equal(stepsOf(await migrate(client, [items])), []);
+    assert.is(await items.count(client), 3);
   }));
 
 test("it refuses records that the declaration cannot read, a misspelled option and two declarations", () =>

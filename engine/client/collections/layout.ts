@@ -13,6 +13,7 @@
 import { assert } from "../../base/assert.ts";
 import { type Key, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
+import { tuplePrefixes, tupleText } from "../../base/tuple-text.ts";
 import { bytesOf, keyText, type Pair } from "../bytes.ts";
 import { keyMisuse } from "./errors.ts";
 import type { CollectionSchema, IndexKind, IndexSchema, RecordCodec } from "./schema.ts";
@@ -52,6 +53,13 @@ export class Layout<Value = unknown> {
   entriesOf(index: string): KeyRange {
     const start = (this.definitionKey + packName(index)) as Key;
     return { start, end: `${start}\xff` as Key };
+  }
+
+  /** The name of the index to which `entry` belongs. Undefined if the key is no entry. */
+  indexNameOf(entry: Key): string | undefined {
+    const [packed] = tuplePrefixes(entry.slice(this.definitionKey.length) as Key, 1);
+    if (packed?.[0] !== "\x02") return undefined;
+    return (JSON.parse(tupleText(packed)!) as [string])[0];
   }
 
   progressKeyOf(index: string): Key {

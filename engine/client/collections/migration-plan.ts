@@ -2,9 +2,10 @@
 import { keyToBytes } from "../../base/bytes.ts";
 import type { Pair } from "../bytes.ts";
 import { ClientError } from "../errors.ts";
+import type { ReadOptions } from "../reads/snapshot.ts";
 import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
 import { changesEntries } from "./audit.ts";
-import { inBatches, type Reader, stepOptions } from "./batches.ts";
+import { firstKey, inBatches, type Reader, stepOptions } from "./batches.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
 import type { IndexPlan, MigrateOptions, MigrationPlan } from "./migration-types.ts";
 import { ownRecords } from "./nesting.ts";
@@ -50,6 +51,7 @@ export async function planMigration(
     );
   const names = new Set([...layout.indexes.keys(), ...stored.map(({ name }) => name)]);
   if (options.repairOnly !== true) {
+    for (const name of await namesOfEntries(client, layout, read)) names.add(name);
     const declared = [...layout.indexes.values()];
     const built = declared.filter(({ name }) => BUILDS.has(decisionOf(name).action));
     const outdated = declared.filter(({ name }) => decisionOf(name).state === "outdated");
@@ -80,6 +82,25 @@ export async function planMigration(
   const indexes = decisions.map(({ name, state, action }) => ({ name, state, action }));
   const counts = { records, oldRecords: survey.old };
   return { collection: title, version, ...counts, rewrites, indexes, notes, refused, obstacles };
+}
+
+/** The indexes that have entries. A drop deletes these after the definition has lost the index. */
+async function namesOfEntries(
+  client: TxnClient,
+  layout: Layout,
+  options: ReadOptions,
+): Promise<string[]> {
+  const snapshot = await client.snapshot(undefined, options);
+  // Each name of an index is a string, so the empty name has the first entries.
+  const rest = { start: layout.entriesOf("").start, end: layout.progressKeyOf("") };
+  const names: string[] = [];
+  for (let key; (key = await firstKey(snapshot, rest, options)) !== undefined;) {
+    const name = layout.indexNameOf(key);
+    if (name === undefined) break;
+    names.push(name);
+    rest.start = layout.entriesOf(name).end;
+  }
+  return names;
 }
 
 /**
@@ -141,7 +162,7 @@ function stateOf(
   name: string,
   stored: StoredIndex | undefined,
 ): IndexPlan["state"] {
-  if (stored === undefined) return "missing";
+  if (stored === undefined) return layout.indexes.has(name) ? "missing" : "dropping";
   if (!layout.indexes.has(name)) return "undeclared";
   if (stored.state === "dropping") return "dropping";
   if (mismatchOf(layout, stored) !== undefined) return "different";
@@ -180,6 +201,10 @@ function decide({ layout, name, stored, isChanged }: Subject, options: MigrateOp
     case "missing":
     case "building":
     case "dropping":
+      if (!layout.indexes.has(name)) {
+        const left = `The dropped ${index} still has entries, which the option \`drop\` deletes.`;
+        return options.drop === true ? plan("drop") : { ...plan("none"), note: left };
+      }
       if (waits) return { ...plan("none"), note };
       return {
         ...plan("build"),
