@@ -27,8 +27,11 @@ export interface FoundCollection {
 
 export interface Search {
   readonly range: KeyRange;
-  /** Skips the prefix that all keys of a page without a collection share, which may miss one. */
-  readonly isQuick?: boolean;
+  /**
+   * Lets the search skip the prefix that all keys of a large page without a collection share, which
+   * may miss one. It is called for each such prefix.
+   */
+  readonly onSkip?: () => void;
   /** Called with the number of keys in each page. */
   readonly onPage?: (keys: number) => void;
 }
@@ -40,11 +43,13 @@ const TUPLES: KeyRange = { start: "\x01" as Key, end: "\x28" as Key };
 /** Pages grow while they meet no collection. */
 const FIRST_PAGE_KEYS = 256;
 const MAX_PAGE_KEYS = 8192;
+/** A search may skip after such a page, which follows about as many keys without a collection. */
+const SKIPPING_PAGE_KEYS = 2048;
 
 /** The collections whose definitions lie in the range, in the order of those. */
 export async function* findCollections(
   target: Target,
-  { range, isQuick = false, onPage }: Search,
+  { range, onSkip, onPage }: Search,
 ): AsyncGenerator<FoundCollection> {
   let limit = FIRST_PAGE_KEYS;
   for (let rest = within(TUPLES, range); !isEmptyRange(rest);) {
@@ -57,17 +62,21 @@ export async function* findCollections(
     const last = keys.at(-1)!;
     const owner = await innermostOf(target, last);
     let start = keyAfter(last);
+    let next = Math.min(2 * limit, MAX_PAGE_KEYS);
     if (owner !== undefined) {
       const key = definitionKeyOf(owner.prefix);
       if (last < key && key < rest.end) yield owner;
-      start = `${owner.prefix}\xff` as Key;
-    } else if (isQuick && found.size === 0) {
+      [start, next] = [`${owner.prefix}\xff` as Key, FIRST_PAGE_KEYS];
+    } else if (onSkip !== undefined && found.size === 0 && limit >= SKIPPING_PAGE_KEYS) {
       const shared = possiblePrefixes(last).findLast((prefix) => hasPrefix(keys[0]!, prefix));
       // Keys that only begin like a tuple, such as "#1", are skipped by their first byte.
       const skipped = shared ?? (possiblePrefixes(last).length === 0 ? last[0] : undefined);
-      if (skipped !== undefined && `${skipped}\xff` > start) start = `${skipped}\xff` as Key;
+      if (skipped !== undefined && `${skipped}\xff` > start) {
+        [start, next] = [`${skipped}\xff` as Key, FIRST_PAGE_KEYS];
+        onSkip();
+      }
     }
-    limit = owner !== undefined || isQuick ? FIRST_PAGE_KEYS : Math.min(2 * limit, MAX_PAGE_KEYS);
+    limit = next;
     rest = { ...rest, start };
   }
 }

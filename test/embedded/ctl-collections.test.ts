@@ -189,15 +189,31 @@ test("the search skips the keys of collections, and finds those among a subspace
         for (let id = 0; id < 1000; id++) await space.put(t, [id], "");
       });
     await collection("z", types).put(client, [1], "");
-    for (const isQuick of [false, true]) {
-      let keys = 0;
-      const found: string[] = [];
-      const search = { range: EVERYWHERE, isQuick, onPage: (count: number) => (keys += count) };
-      for await (const { prefix } of findCollections({ client, options: {} }, search))
-        found.push(collectionText(prefix));
-      assert.equal(found, ['["big"]', '["shop","users"]', '["z"]']);
-      assert.ok(keys < (isQuick ? 1000 : 2100), `${keys} keys`);
+    async function search(maySkip: boolean) {
+      const result = { found: "", keys: 0, skips: 0 };
+      const found = findCollections(
+        { client, options: {} },
+        {
+          range: EVERYWHERE,
+          onPage: (count) => (result.keys += count),
+          ...(maySkip && { onSkip: () => result.skips++ }),
+        },
+      );
+      for await (const { prefix } of found) result.found += collectionText(prefix);
+      return result;
     }
+    const all = '["big"]["shop","users"]["z"]';
+    // The first page after "big" has keys of two subspaces, which share only ["shop"].
+    await subspace(["shop", "carts"], types).put(client, [1], "");
+    const small = await search(true);
+    assert.equal([small.found, small.skips], [all, 0]);
+    assert.ok(small.keys < 2100, `${small.keys} keys`);
+    await client.transaction(async (t) => {
+      for (let id = 1000; id < 6000; id++) await spaces[1]!.put(t, [id], "");
+    });
+    const [whole, quick] = [await search(false), await search(true)];
+    assert.equal([whole.found, quick.found, quick.skips], [all, all, 1]);
+    assert.ok(quick.keys < 5000 && whole.keys > 6000, `${quick.keys} and ${whole.keys} keys`);
   }));
 
 test.run();

@@ -23,7 +23,8 @@ interface Listed {
   readonly collection: string;
   /** The latest that a sampled record or an index has. Null if there is neither. */
   readonly version: number | null;
-  readonly hasOldRecords: boolean;
+  /** Null if no sampled record is old, because the others may be. */
+  readonly hasOldRecords: true | null;
   readonly indexes: readonly ListedIndex[];
 }
 
@@ -51,7 +52,7 @@ export async function listCollections(flags: ListFlags): Promise<void> {
   }).finally(stop);
   print(flags, { collections, cursor }, () => linesOf(collections));
   const needsWork = ({ hasOldRecords, indexes }: Listed): boolean =>
-    hasOldRecords || indexes.some(({ state }) => state !== "ready");
+    hasOldRecords === true || indexes.some(({ state }) => state !== "ready");
   if (collections.some(needsWork))
     note(flags, "rutile ctl migrate FILE finishes indexes, and rewrites old records");
   notePage(flags, "collections", collections.length, cursor);
@@ -64,7 +65,7 @@ function listedOf({ prefix, indexes }: FoundCollection, sampled: readonly number
   return {
     collection: collectionText(prefix),
     version: version || null,
-    hasOldRecords: versions.some((one) => one < version),
+    hasOldRecords: versions.some((one) => one < version) || null,
     indexes: indexes
       .toSorted((a, b) => (a.name < b.name ? -1 : 1))
       .map((index) => {

@@ -31,7 +31,7 @@ interface Report extends Health {
     readonly id: string;
     readonly timestamp: bigint;
     readonly stores: { readonly count: number; readonly serving: number };
-    /** Set if the search for collections has not ended in time. */
+    /** Set if the search for collections has skipped keys, or has not ended in time. */
     readonly indexesUnchecked?: boolean;
   };
 }

@@ -17,15 +17,16 @@ const SEARCH_MS = 2000;
 const MAX_NAMED_INDEXES = 20;
 
 const PROBLEMS: Readonly<Record<Exclude<IndexStatus, "ready">, string>> = {
-  building: "is half built, and refuses reads",
-  dropping: "is half dropped",
-  marked: "is marked for a repair, and refuses some calls",
-  duplicates: "has duplicates, and refuses the calls that concern them",
+  building: "is half built, and refuses reads: run rutile ctl migrate FILE",
+  dropping: "is half dropped: run rutile ctl migrate FILE --drop with a file that lacks it",
+  marked: "is marked for a repair, and refuses some calls: run rutile ctl migrate FILE",
+  duplicates:
+    "has duplicates, and refuses some or all reads: correct those that rutile ctl migrate FILE names, and repeat it",
 };
 
 export interface IndexHealth {
   readonly warnings: readonly string[];
-  /** Whether time ran out before all collections were found. */
+  /** Whether the search has skipped keys, or time has run out. */
   readonly isCut: boolean;
 }
 
@@ -33,14 +34,15 @@ export interface IndexHealth {
 export async function indexHealth(session: Session): Promise<IndexHealth> {
   const signal = AbortSignal.timeout(Math.min(SEARCH_MS, session.options.timeoutMs));
   const warnings: string[] = [];
+  let hasSkipped = false;
   async function search(target: Target, where: string): Promise<void> {
-    const found = findCollections(target, { range: EVERYWHERE, isQuick: true });
+    const found = findCollections(target, { range: EVERYWHERE, onSkip: () => (hasSkipped = true) });
     for await (const { prefix, indexes } of found)
       for (const index of indexes) {
         const status = statusOf(index);
         if (status === "ready") continue;
         const subject = `index ${index.name} of collection ${collectionText(prefix)}${where}`;
-        warnings.push(`${subject} ${PROBLEMS[status]}: run rutile ctl migrate FILE`);
+        warnings.push(`${subject} ${PROBLEMS[status]}`);
       }
   }
   const { connection, cluster, options } = session;
@@ -57,7 +59,7 @@ export async function indexHealth(session: Session): Promise<IndexHealth> {
   const more = warnings.splice(MAX_NAMED_INDEXES).length;
   if (more > 0)
     warnings.push(`${plural(more, "more warning")} of indexes: see rutile ctl collections`);
-  return { warnings, isCut: signal.aborted };
+  return { warnings, isCut: hasSkipped || signal.aborted };
 }
 
 function ignoreFailure(error: unknown): undefined {
