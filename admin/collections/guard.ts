@@ -3,8 +3,9 @@
  * other records have would be migrated again, and so change its meaning. Only the application has
  * the functions of the indexes, so a plain write bypasses them.
  */
-import { type Key, keyToBytes } from "../../engine/base/bytes.ts";
+import { hasPrefix, type Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
+import { tupleText } from "../../engine/base/tuple-text.ts";
 import { definitionKeyOf } from "../../engine/client/collections/layout.ts";
 import { possiblePrefixes, unlessDenied } from "../../engine/client/collections/nesting.ts";
 import {
@@ -52,8 +53,12 @@ export async function guardWrite(
   key: Key,
   value: Uint8Array | undefined,
 ): Promise<void> {
-  if (possiblePrefixes(key).length === 0) return;
-  const owner = await ownerOf(target, key);
+  const prefixes = possiblePrefixes(key);
+  // Binary keys often begin like a tuple. Such a key is no record, and no part of an index.
+  const isStray =
+    tupleText(key) === undefined && !prefixes.some((one) => hasPrefix(key, definitionKeyOf(one)));
+  if (prefixes.length === 0 || (isStray && value === undefined)) return;
+  const owner = await ownerOf(target, key, { mayBeHidden: isStray });
   if (owner !== undefined) {
     const { prefix, indexes } = owner;
     if (key >= definitionKeyOf(prefix))
@@ -65,7 +70,7 @@ export async function guardWrite(
   if (value === undefined || !lacksVersion(value)) return;
   const old = await target.client.get(keyToBytes(key), target.options);
   const version = old === undefined ? 0 : versionOf(old);
-  if (owner !== undefined && (version > 0 || (await hasVersions(target, owner.prefix))))
+  if (owner !== undefined && (version > 0 || (await seesVersions(target, owner.prefix, key))))
     throw meaningError(owner.prefix);
   if (version > 0)
     refuse(
@@ -76,11 +81,12 @@ export async function guardWrite(
 /** Throws if the range has only a part of a collection with an index. Then a bound lies in that. */
 export async function guardRange(target: Target, range: KeyRange): Promise<void> {
   for (const bound of [range.start, range.end]) {
-    const owner = await ownerOf(target, bound, (prefix) => {
+    const matters = (prefix: Key): boolean => {
       const keys = { start: prefix, end: `${prefix}\xff` as Key };
       const part = within(keys, range);
       return !isEmptyRange(part) && (part.start !== keys.start || part.end !== keys.end);
-    });
+    };
+    const owner = await ownerOf(target, bound, { matters });
     if (owner !== undefined && owner.indexes.length > 0)
       refuse(`the deletion would ${bypass(owner)}: ${USE_OPTION}, or delete its whole prefix`);
   }
@@ -93,27 +99,43 @@ export const meaningError = (prefix: Key, where: string = ""): CommandError =>
     `${where}the value lacks the version that the records of collection ${collectionText(prefix)} have, so programs would take it for an old one and migrate it: ${USE_OPTION}`,
   );
 
+/** As `hasVersions`, among those records around `key` that the user's grants cover. */
+async function seesVersions(target: Target, owner: Key, key: Key): Promise<boolean> {
+  for (const prefix of possiblePrefixes(key).filter((one) => hasPrefix(one, owner))) {
+    const answer = await hasVersions(target, prefix).catch(unlessDenied);
+    if (answer !== undefined) return answer;
+  }
+  return true;
+}
+
 /** For a user whose grant has only a part of `prefix`. */
-export function hiddenError(prefix: Key, work: "import" | "write"): CommandError {
+function hiddenError(prefix: Key): CommandError {
   const key = Buffer.from(keyToBytes(definitionKeyOf(prefix))).toString("hex");
   return new CommandError(
     EXIT.refused,
-    `permission denied: the ${work} must read whether ${collectionText(prefix)} is a collection, whose indexes it would spoil (${work} as a user who may write that prefix, or grant write on the definition alone, with --encoding hex --prefix ${key})`,
+    `permission denied: the write must read whether ${collectionText(prefix)} is a collection, whose indexes it would spoil (write as a user who may read that prefix, or grant read on the keys of its indexes, with --encoding hex --prefix ${key})`,
   );
 }
 
-/** The innermost collection in which `key` lies, among the prefixes that `matters` accepts. */
+/**
+ * The innermost collection in which `key` lies, among the prefixes that `matters` accepts. Unless
+ * `mayBeHidden`, it throws if the user's grants hide the answer.
+ */
 async function ownerOf(
   target: Target,
   key: Key,
-  matters: (prefix: Key) => boolean = () => true,
+  {
+    matters = () => true,
+    mayBeHidden = false,
+  }: { readonly matters?: (prefix: Key) => boolean; readonly mayBeHidden?: boolean } = {},
 ): Promise<Owner | undefined> {
   for (const prefix of possiblePrefixes(key).filter(matters).reverse()) {
     const found = await readDefinitions(target, [prefix]).catch(unlessDenied);
     if (found === undefined) {
+      if (mayBeHidden) continue;
       // A user who may not read the key either needs the store's own refusal.
       await target.client.get(keyToBytes(key), target.options);
-      throw hiddenError(prefix, "write");
+      throw hiddenError(prefix);
     }
     const indexes = found.get(prefix);
     if (indexes !== undefined) return { prefix, indexes };

@@ -5,8 +5,12 @@ import { pathToFileURL } from "node:url";
 import { Command } from "commander";
 import * as assert from "uvu/assert";
 import { addRestore } from "../../admin/cli/backup.ts";
+import { guardWrite } from "../../admin/collections/guard.ts";
 import { findCollections } from "../../admin/collections/search.ts";
+import type { Key } from "../../engine/base/bytes.ts";
 import { EVERYWHERE } from "../../engine/base/range.ts";
+import { ClientError } from "../../engine/client/errors.ts";
+import { DENIED } from "../../engine/protocol/status.ts";
 import { collectionText } from "../../runtime/backup/collection-definitions.ts";
 import { codecs, type Collection, collection, subspace } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
@@ -132,6 +136,31 @@ test("a plain write that would bypass an index or change a meaning is refused", 
   await ctl.says("delete --prefix=", /^2 .*--prefix is empty/);
   await ctl.says('delete --prefix ["items"] --encoding tuple', /^0 deleted 13 keys/);
 });
+
+test("a tenant's plain write is refused only if its grants hide that it is safe", () =>
+  using(":memory:", async ({ client }) => {
+    const notes = collection("notes", { key: ["string", "integer"], value: codecs.text });
+    await notes.put(client, ["acme", 1], "a");
+    const [acme, binary] = ["\x02notes\0\x02acme\0", "\x01\0\0\0"];
+    const grants = [acme, binary];
+    function granted<Keys>(keys: Keys, ...all: Uint8Array[]): Keys {
+      const texts = all.map((key) => Buffer.from(key).toString("latin1"));
+      if (texts.every((key) => grants.some((grant) => key.startsWith(grant)))) return keys;
+      throw new ClientError("refused", `${DENIED}: user "acme" lacks read`);
+    }
+    const tenant = {
+      get: async (key: Uint8Array) => await client.get(granted(key, key)),
+      batchGet: async (keys: Uint8Array[]) => await client.batchGet(granted(keys, ...keys)),
+      scan: (range: { start: Uint8Array }) => client.scan(granted(range, range.start)),
+    };
+    const put = (key: string) =>
+      guardWrite({ client: tenant as never, options: {} }, key as Key, Buffer.from("b"));
+    await put(`${binary}*`);
+    const refusal = await put(`${acme}\x15\x02`).then(String, String);
+    assert.match(refusal, /grant read .* 026e6f74657300fe/);
+    grants.push("\x02notes\0\xfe");
+    await put(`${acme}\x15\x02`);
+  }));
 
 test("migrate prints its plan, and drops or builds a staged index only with its flag", async () => {
   const ctl = await shop();
