@@ -121,7 +121,7 @@ function hiddenError(prefix: Key): CommandError {
  * The innermost collection in which `key` lies, among the prefixes that `matters` accepts. Unless
  * `mayBeHidden`, it throws if the user's grants hide the answer.
  */
-async function ownerOf(
+export async function ownerOf(
   target: Target,
   key: Key,
   {

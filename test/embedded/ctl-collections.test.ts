@@ -185,6 +185,14 @@ test("a damaged record is deleted only with --damaged, which repairs the indexes
   await ctl.says(`delete ["a",2] --damaged ${one}`, /^2 .*no damaged record/);
   await ctl.says(`delete ["a",1] --damaged ${one}`, /^0 OK/);
   assert.is(await ctl(`count --index byCode ${one}`), "0 5\n");
+  // Release 0.13.0's plain put has stored such keys.
+  const strays = ["\x02items\0\x02a\0\x027\0", "\x02items\0a7"];
+  await using(ctl.path, async ({ client }) => {
+    for (const key of strays) await client.put(key, "{}");
+  });
+  await ctl.says("delete \\x02items\\x00a7", /^0 OK/);
+  await ctl.says(`delete ["a","7"] --damaged ${one}`, /^0 OK/);
+  assert.is(await ctl(`count ${one}`), "0 5\n");
 });
 
 test("a partial restore or import with --repair leaves the indexes ready", async () => {

@@ -1,9 +1,10 @@
 /** Reads the keys, bounds and values that a command with `--collection` is given. */
+import { keyToBytes } from "../../../engine/base/bytes.ts";
 import type { KeyTypes } from "../../../runtime/client/collections/types.ts";
 import type { SubspaceRange } from "../../../runtime/client/typed/subspace-types.ts";
 import { decodeText } from "../../../runtime/text-file.ts";
 import type { BoundFlags } from "../../cli/keys.ts";
-import { parseElements } from "../../cli/tuple.ts";
+import { parseElements, parseTuple } from "../../cli/tuple.ts";
 import { parseRecordJson } from "../../collections/exact-json.ts";
 import { droppedField, elementsFromJson } from "../../collections/json.ts";
 import type { LoadedCollection } from "../../collections/load.ts";
@@ -48,6 +49,22 @@ export function orderOf(loaded: LoadedCollection, name: string | undefined): Ord
 export function readWholeKey(text: string, types: KeyTypes): Elements {
   const key = readElements(text, types, "the key");
   return key.length === types.length ? key : refuseElements("the key", types, "");
+}
+
+/** Also takes a tuple of other types than the collection's, which a plain write may have stored. */
+export function readAnyKey(
+  text: string,
+  { collection, declaration, json, keyTypes }: LoadedCollection,
+): { readonly bytes: Uint8Array; readonly shown: unknown } {
+  try {
+    const key = readWholeKey(text, keyTypes);
+    return { bytes: collection.pack(key), shown: json.keyToJson(key) };
+  } catch (error) {
+    const tuple = parseTuple(text);
+    if (typeof tuple === "string") throw error;
+    const prefix = keyToBytes(declaration.layout.records.start);
+    return { bytes: Buffer.concat([prefix, tuple]), shown: text };
+  }
 }
 
 export const readBounds = (flags: BoundFlags, { boundTypes }: Order): SubspaceRange<any> =>

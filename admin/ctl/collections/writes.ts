@@ -13,13 +13,21 @@ import {
 } from "../../../runtime/backup/collection-definitions.ts";
 import { plural, reportProgress, warn } from "../../backup/progress.ts";
 import type { BoundFlags } from "../../cli/keys.ts";
+import { ownerOf } from "../../collections/guard.ts";
 import { loadCollection, type LoadedCollection } from "../../collections/load.ts";
 import { repairOf } from "../../collections/migration.ts";
 import { usage } from "../live/input.ts";
 import { print } from "../live/output.ts";
 import { targetOf } from "../live/session.ts";
 import { commit, demandKeyOrRange, printWrite, type WriteFlags } from "../live/writes.ts";
-import { type Elements, orderOf, readBounds, readValue, readWholeKey } from "./arguments.ts";
+import {
+  type Elements,
+  orderOf,
+  readAnyKey,
+  readBounds,
+  readValue,
+  readWholeKey,
+} from "./arguments.ts";
 import { inSession, type Through } from "./session.ts";
 
 export async function putRecord(
@@ -45,8 +53,8 @@ export async function deleteRecords(
   const loaded = await loadCollection(flags.collection);
   const { collection } = loaded;
   if (text !== undefined) {
+    if (flags.damaged) return deleteDamaged(loaded, text, flags);
     const key = readWholeKey(text, loaded.keyTypes);
-    if (flags.damaged) return deleteDamaged(loaded, key, flags);
     return writeRecord(loaded, key, flags, (t, options) => collection.delete(t, key, options));
   }
   const range = readBounds(flags, orderOf(loaded, undefined));
@@ -66,7 +74,7 @@ async function writeRecord(
   const commitTs = await inSession({ ...flags, readOnly: false }, (session) =>
     commit(session, (t) => write(t, session.options)).catch(async (error: unknown) => {
       const isMisuse = error instanceof ClientError && error.reason === "misuse";
-      if (isMisuse && (await isDamaged(loaded, key, targetOf(session))))
+      if (isMisuse && (await isDamaged(loaded, loaded.collection.pack(key), targetOf(session))))
         error.message += "; if the file's schema is right, remove the record with delete --damaged";
       throw error;
     }),
@@ -79,14 +87,16 @@ async function writeRecord(
  */
 async function deleteDamaged(
   loaded: LoadedCollection,
-  key: Elements,
+  text: string,
   flags: Through,
 ): Promise<void> {
-  const bytes = loaded.collection.pack(key);
+  const { bytes, shown } = readAnyKey(text, loaded);
   const prefix = loaded.declaration.layout.records.start;
   const commitTs = await inSession({ ...flags, readOnly: false }, async (session) => {
     const target = targetOf(session);
-    if (!(await isDamaged(loaded, key, target)))
+    // The records of a nested collection have other key types too.
+    const owner = await ownerOf(target, keyFromBytes(bytes));
+    if ((owner?.prefix.length ?? 0) > prefix.length || !(await isDamaged(loaded, bytes, target)))
       usage("the key has no damaged record: leave out --damaged");
     const indexes = (await readDefinitions(target, [prefix])).get(prefix) ?? [];
     const names = namesOf(indexes);
@@ -98,19 +108,19 @@ async function deleteDamaged(
     for (const clause of indexClauses({ ...left, repaired: 0 })) warn(clause);
     return deletedAt;
   });
-  printWrite(flags, loaded.json.keyToJson(key), commitTs);
+  printWrite(flags, shown, commitTs);
 }
 
 /** Whether a record cannot be read, although it has no later version than the file's. */
 async function isDamaged(
-  { collection, declaration: { layout } }: LoadedCollection,
-  key: Elements,
+  { declaration: { layout } }: LoadedCollection,
+  bytes: Uint8Array,
   { client, options }: Target,
 ): Promise<boolean> {
-  const bytes = collection.pack(key);
   const stored = await client.get(bytes, options);
   if (stored === undefined || layout.codec.versionOf(stored) > layout.version) return false;
   try {
+    layout.codec.checkKey(keyFromBytes(bytes));
     layout.codec.decode(keyFromBytes(bytes), stored);
     return false;
   } catch {
