@@ -189,7 +189,12 @@ test("the plan says that a migration changes the entries of an index", () =>
     ]);
     const migrations = { 2: ({ name }: Named) => ({ name: name.toLowerCase(), cents: 1 }) };
     const items = inCents("lower", { migrations });
-    assert.equal(stepsOf(await migrate(client, [items])), ["byName outdated rebuild"]);
+    const plans = await migrate(client, [items]);
+    assert.equal(stepsOf(plans), ["byName outdated rebuild"]);
+    assert.match(
+      plans[0]!.notes.join(),
+      /Until it is rebuilt, the index byName .* refuses reads\.$/,
+    );
     assert.equal(await idsOf(items.indexes.byName.scan(client, { prefix: ["n3"] })), [3, 13]);
     assert.equal(await items.indexes.byName.check(client), EXACT);
   }));

@@ -196,6 +196,7 @@ function decide({ layout, name, stored, isChanged }: Subject, options: MigrateOp
       if (!isChanged) return plan("repair");
       return {
         ...plan("rebuild"),
+        note: outageOf(layout.indexes.get(name)!),
         refused: `A declaration before version ${layout.version} cannot write records or read the ${index}, because a migration changes its entries.`,
       };
     case "missing":
@@ -235,6 +236,9 @@ function decide({ layout, name, stored, isChanged }: Subject, options: MigrateOp
       };
   }
 }
+
+const outageOf = ({ title, isUnique, isStaged }: IndexLayout): string =>
+  `Until it is rebuilt, the ${title} refuses reads${isUnique && !isStaged ? ", and all puts and inserts" : ""}.`;
 
 function decideRepair({ layout, name, stored }: Subject): Decision {
   const state = stateOf(layout, name, stored);

@@ -31,7 +31,7 @@ export interface MigrationPlan {
   readonly rewrites: boolean;
   /** The declared indexes, and then those that are only stored. */
   readonly indexes: readonly IndexPlan[];
-  /** Sentences that say what is left as it is, and why. */
+  /** Sentences that say what is left as it is, or is unavailable meanwhile. */
   readonly notes: readonly string[];
   /** Sentences that say which declarations are refused afterwards. */
   readonly refused: readonly string[];
