@@ -122,19 +122,24 @@ test("the lock of a key that does not exist delays no deletion", () =>
     assert.is(await client.deleteRange({ prefix: "locked/" }), 1);
   }));
 
-test("a count includes a commit of which only the lock is stored", () =>
+test("a count includes a commit of which only the lock is stored, also in an empty range", () =>
   cluster.run(async (client, ports) => {
-    await fill(client, "async/", 10);
-    const key = Key("async/1004a");
-    await send(libraryOf(cluster.world, ports).cluster, key, "KvPrewrite", {
-      mutations: [Mutation.make({ key, value: Uint8Array.of(1) })],
-      primaryLock: key,
-      startVersion: await client.timestamp(),
-      lockTtl: 1,
-      useAsyncCommit: true,
-    });
-    await ports.clock.sleep(10, undefined);
-    assert.is(await countKeys(await client.snapshot(), { prefix: "async/" }), 11);
+    for (const isEmptied of [false, true]) {
+      const prefix = `async-${isEmptied}/`;
+      await fill(client, prefix, 10);
+      if (isEmptied) await client.deleteRange({ prefix });
+      const key = Key(`${prefix}1004a`);
+      await send(libraryOf(cluster.world, ports).cluster, key, "KvPrewrite", {
+        mutations: [Mutation.make({ key, value: Uint8Array.of(1) })],
+        primaryLock: key,
+        startVersion: await client.timestamp(),
+        lockTtl: 1,
+        useAsyncCommit: true,
+      });
+      await ports.clock.sleep(10, undefined);
+      const range = { start: `${prefix}1000`, end: `${prefix}2` };
+      assert.is(await countKeys(await client.snapshot(), range), isEmptied ? 1 : 11);
+    }
   }));
 
 test("a write after the count of a chunk refuses it, and ordinary batches follow", () =>

@@ -39,6 +39,13 @@ export const RANGE_CALL_BUGS: readonly PlantedBug[] = [
     "conflictOf(snapshot, EMPTY_KEY, lock) !== undefined && lock.ttlMs < 0",
   ),
   bug(
+    "count-skips-lock",
+    "a count skips an empty range together with the locks in it",
+    "mvcc/command/count",
+    "end < skipped ? end : skipped",
+    "end < skipped ? skipped : skipped",
+  ),
+  bug(
     "range-misses-commit",
     "a prewrite with a range does not conflict with newer writes in it",
     "mvcc/command/range-prewrite",

@@ -4,10 +4,12 @@ import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { Ticket } from "../../engine/base/ids.ts";
 import { EVERYWHERE } from "../../engine/base/range.ts";
-import { composeTimestamp, type Timestamp } from "../../engine/base/timestamp.ts";
+import { composeTimestamp, type Timestamp, ZERO_TIMESTAMP } from "../../engine/base/timestamp.ts";
 import { answerRead, type MvccRead } from "../../engine/mvcc/calls.ts";
 import { encodeKey, versionKey } from "../../engine/mvcc/keys.ts";
 import * as empty from "../../engine/mvcc/read/empty-ranges.ts";
+import { UNKNOWN_CHANGE } from "../../engine/mvcc/record/last-change.ts";
+import { encodeLock, type LockType } from "../../engine/mvcc/record/lock.ts";
 import { encodeWrite, rollbackWrite, type WriteType } from "../../engine/mvcc/record/write.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvReply } from "../../engine/protocol/services.ts";
@@ -66,6 +68,30 @@ class Store extends RunningCluster {
     if (pairs.length > 0) plant(this, "write", pairs);
     const removed = changes.filter(([, , type]) => type === "remove").map(stored);
     if (removed.length > 0) plant(this, "write", removed);
+  }
+
+  /** Plants the lock of a transaction that has started at `ms`, or removes the key's lock. */
+  lock(n: number, ms: number, type: LockType | "remove"): void {
+    const key = encodeKey(this.keyOf(n));
+    if (type === "remove") return plant(this, "lock", [key]);
+    const value = encodeLock({
+      type,
+      primary: this.keyOf(n),
+      startTs: at(ms),
+      ttlMs: 3000,
+      shortValue: type === "put" ? bytes("locked") : undefined,
+      forUpdateTs: ZERO_TIMESTAMP,
+      txnSize: 0n,
+      minCommitTs: ZERO_TIMESTAMP,
+      secondaries: undefined,
+      rollbackTs: [],
+      lastChange: UNKNOWN_CHANGE,
+      txnSource: 0n,
+      lockedWithConflict: false,
+      generation: 0,
+      expiresAtMs: 0,
+    });
+    plant(this, "lock", [{ key, value }]);
   }
 
   scanOf(ms: number, more: Partial<kv.ScanRequest>): MvccRead {
@@ -160,6 +186,53 @@ test("scans that skip equal scans that do not, whatever is written meanwhile", (
   fc.assert(property, { numRuns: Number(process.env["RUNS"] ?? 25) });
   assert.ok(skipping > 20, `${skipping} scans could skip`);
 });
+
+const anyLock = fc.tuple(anyKey, anyMs, fc.constantFrom("put", "delete", "lock", "remove"));
+const anyCountStep = fc.oneof(
+  fc.record({ changes: fc.array(fc.tuple(anyKey, anyMs, anyType), { maxLength: 3 }) }),
+  fc.record({ lock: anyLock }),
+  fc.record({
+    ms: anyMs,
+    start: anyKey,
+    limit: fc.constantFrom(1, 3, 100),
+    keyOnly: fc.boolean(),
+    committed: fc.boolean(),
+  }),
+);
+
+test("counts that skip equal scans that do not, also among locks", () => {
+  const steps = fc.array(anyCountStep, { minLength: 20, maxLength: 40 });
+  const property = fc.property(steps, fc.constantFrom(256, 2048, 65_536), (all, sliceWork) => {
+    const reads = { sliceWork, stepWork: sliceWork, resumeWork: sliceWork, replyBytes: 1 << 20 };
+    const store = new Store({ reads, memtableBytes: 4096 });
+    store.write(Array.from({ length: 30 }, (_, key) => [key, 3 + (key % 3), "delete"]));
+    store.write(Array.from({ length: 30 }, (_, key) => [key, 2, "put"]));
+    store.scan(5, { limit: 1 });
+    const holders = Array.from({ length: 41 }, (_, ms) => at(ms));
+    for (const one of all) {
+      if ("changes" in one) store.write(one.changes);
+      else if ("lock" in one) store.lock(...one.lock);
+      else {
+        const { ms, start, limit, keyOnly, committed } = one;
+        const context = { ...store.context(), committedLocks: committed ? holders : [] };
+        const fields = { context, startKey: keyOf(start), limit, keyOnly };
+        const { state, tables } = store.node;
+        const whole = answerRead(view(state!, tables), store.scanOf(ms, fields), EVERYWHERE);
+        const counted = store.send(store.scanOf(ms, { ...fields, countLimit: limit }));
+        assert.equal(summaryOf(counted), summaryOf(whole.response));
+      }
+    }
+  });
+  fc.assert(property, { numRuns: Number(process.env["RUNS"] ?? 10) });
+});
+
+/** The first locked key, or else the number of pairs with the first and the last one. */
+function summaryOf(reply: TikvReply): unknown {
+  const { omitted, pairs } = reply.response as kv.ScanResponse;
+  const locked = pairsOf(reply).find(({ error }) => error !== undefined)?.error?.locked?.key;
+  const ends = [pairs[0], pairs.at(-1)].map((pair) => [pair?.key, pair?.value.join()]);
+  return locked ?? [pairs.length + omitted, ends];
+}
 
 const BATCH = 250;
 

@@ -76,7 +76,9 @@ export function countData(
     if (end !== EMPTY_KEY && end <= range.start) return done(fromLock());
     const skipping =
       emptyRanges && new Skipping(emptyRanges, snapshot.readTs, budget, range.start, false);
-    const start = skipping?.skip(range.start) ?? range.start;
+    const skipped = skipping?.skip(range.start) ?? range.start;
+    // An empty range has no value, but it may have locks.
+    const start = end !== EMPTY_KEY && end < skipped ? end : skipped;
     const sizesValues = !request.keyOnly;
     const live = new LiveKeys(reader, snapshot, { maxKeys: limit, maxBytes, sizesValues }, budget);
     // A slice skips only at its start, so it ends where the next one can skip.
