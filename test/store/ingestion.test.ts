@@ -1,130 +1,23 @@
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
-import { Ticket } from "../../engine/base/ids.ts";
-import { createWire } from "../../engine/base/wire.ts";
-import { encodeKey } from "../../engine/mvcc/keys.ts";
-import { Pair, SSTMeta } from "../../engine/protocol/gen/import_sstpb.ts";
+import { SSTMeta } from "../../engine/protocol/gen/import_sstpb.ts";
 import {
-  RawGetRequest,
-  type RawGetResponse,
+  Mutation,
+  Op,
+  PrewriteRequest,
   ScanRequest,
   type ScanResponse,
 } from "../../engine/protocol/gen/kvrpcpb.ts";
-import type { ImportCall } from "../../engine/protocol/services.ts";
-import type { StreamInput } from "../../engine/protocol/stream.ts";
-import { decodeEntry } from "../../engine/region/command.ts";
 import type { StoreMessage } from "../../engine/region/types.ts";
-import { tableFile } from "../../engine/storage/table/file.ts";
-import { storeId as idOf, view } from "../../engine/store/query.ts";
+import { storeId as idOf } from "../../engine/store/query.ts";
 import { suite } from "../harness.ts";
-import { bytes, getCall, prewriteCall, said } from "./calls.ts";
-import { numberedKeys, RunningCluster } from "./clients.ts";
+import { bytes, LATE, prewriteCall, said } from "./calls.ts";
+import { numberedKeys } from "./clients.ts";
 import type { Node } from "./harness.ts";
+import { Store, STREAM, uuid } from "./ingesting-store.ts";
 
 const test = suite("store: ingestion");
-
-const ticket = Ticket(1);
-const STREAM = { type: "stream", ticket } as const;
-const uuid = Key("0123456789abcdef");
-
-/** Calls return their error, or an empty string. */
-class Store extends RunningCluster {
-  stream(...inputs: readonly StreamInput<ImportCall>[]): string {
-    for (const input of inputs) {
-      this.leaderAt("").node.inbox.push(input);
-      this.settle();
-    }
-    this.run(200);
-    for (let i = 0; i < 100 && this.streamEffects.at(-1)?.action !== "end"; i++) this.run(200);
-    const effects = this.streamEffects.splice(0);
-    assert.is(effects.at(-1)?.action, "end");
-    const errors = effects.map((effect) => {
-      if (effect.action === "end") return effect.message;
-      if (effect.action !== "send" || effect.reply.method !== "Ingest") return "";
-      return effect.reply.response.error?.message;
-    });
-    return errors.join("");
-  }
-
-  write(
-    keys: readonly string[],
-    commitTs = 10n,
-    last: "half_closed" | "cancelled" = "half_closed",
-    fields: Partial<Pair> = {},
-  ): string {
-    const { regionId, regionEpoch } = this.context();
-    const meta = { case: "meta", value: SSTMeta.make({ uuid, regionId, regionEpoch }) } as const;
-    const pairs = keys.map((key) =>
-      Pair.make({ key: Key(key), value: bytes(`v${commitTs}`), ...fields }),
-    );
-    const batch = { case: "batch", value: { commitTs, pairs } } as const;
-    return this.stream(
-      { ...STREAM, event: "opened", call: { method: "Write", request: { chunk: meta } } },
-      { ...STREAM, event: "message", call: { method: "Write", request: { chunk: batch } } },
-      { ...STREAM, event: last },
-    );
-  }
-
-  rawWrite(keys: readonly string[], ttl = 0n): string {
-    const { regionId, regionEpoch } = this.context();
-    const meta = { case: "meta", value: SSTMeta.make({ uuid, regionId, regionEpoch }) } as const;
-    const pairs = keys.map((key) => Pair.make({ key: Key(key), value: bytes(`raw ${key}`) }));
-    const batch = { case: "batch", value: { ttl, pairs } } as const;
-    return this.stream(
-      { ...STREAM, event: "opened", call: { method: "RawWrite", request: { chunk: meta } } },
-      { ...STREAM, event: "message", call: { method: "RawWrite", request: { chunk: batch } } },
-      { ...STREAM, event: "half_closed" },
-    );
-  }
-
-  rawGet(key: string): string {
-    const request = RawGetRequest.make({ context: this.context(), key: Key(key) });
-    const { response } = this.send({ method: "RawGet", request });
-    return Buffer.from((response as RawGetResponse).value).toString();
-  }
-
-  ingest(): string {
-    const request = { context: this.context(), sst: SSTMeta.make({ uuid }) };
-    return this.stream({ ...STREAM, event: "opened", call: { method: "Ingest", request } });
-  }
-
-  get(key: string, ts = 100n): string {
-    return said(this.send(getCall(this.context(), key, ts)));
-  }
-
-  /** How many entries with data the leader sends during `action`. */
-  entriesOf(action: () => string): number {
-    const { node, replica } = this.leaderAt("");
-    const follower = this.nodes.find((other) => other !== node)!;
-    const { misses } = follower;
-    const indexes = new Set<number>();
-    follower.misses = (envelope) => {
-      if (envelope.type === "raft" && envelope.message.type === "append_request") {
-        for (const { index, data } of envelope.message.entries) {
-          const isNew = index > replica.raft.log.last && data.length > 0;
-          if (isNew && decodeEntry(data, createWire()).type !== "gap_timestamp") indexes.add(index);
-        }
-      }
-      return misses(envelope);
-    };
-    assert.is(action(), "");
-    follower.misses = misses;
-    return indexes.size;
-  }
-
-  /** Whether each store has a version of `key`. */
-  copies(key: string): readonly boolean[] {
-    return this.nodes.map(({ state, tables }) => {
-      const first = view(state!, tables).first("write", encodeKey(Key(key)), Key(""));
-      return first !== undefined;
-    });
-  }
-
-  stagingFile(): string {
-    return tableFile(this.nodes[0]!.state!.imports.uploads[0]!.file!);
-  }
-}
 
 test("pairs are invisible until they are ingested, and then survive the leader", () => {
   const store = new Store(3);
@@ -350,24 +243,46 @@ test("pairs keep their own timestamps, in tables and through the log", () => {
   }
 });
 
+const A_TO_Z = { startKey: Key("a"), endKey: Key("z") };
+
+function scanned(store: Store, version: bigint): readonly Key[] {
+  const request = ScanRequest.make({ context: store.context(), ...A_TO_Z, limit: 9, version });
+  const { response } = store.send({ method: "KvScan", request });
+  return (response as ScanResponse).pairs.map(({ key }) => key);
+}
+
 test("a scan finds ingested keys in a range that it has found empty", () => {
   const store = new Store(1, {});
-  const scanned = (): readonly Key[] => {
-    const bounds = { startKey: Key("a"), endKey: Key("z") };
-    const request = ScanRequest.make({
-      context: store.context(),
-      ...bounds,
-      limit: 9,
-      version: 99n,
-    });
-    const { response } = store.send({ method: "KvScan", request });
-    return (response as ScanResponse).pairs.map(({ key }) => key);
-  };
   assert.is(store.write(numberedKeys(100), 10n, "half_closed", { op: 1 }) + store.ingest(), "");
-  assert.equal(scanned(), []);
+  assert.equal(scanned(store, 99n), []);
   assert.is(store.nodes[0]!.state!.emptyRanges.ranges.length, 1);
   assert.is(store.write(["k0050"], 20n) + store.ingest(), "");
-  assert.equal(scanned(), ["k0050"]);
+  assert.equal(scanned(store, 99n), ["k0050"]);
+});
+
+test("a prewrite with a range is rejected while tables are ingested between its keys", () => {
+  const store = new Store(3, { ingestBytes: 1 }, LATEST_LEVEL);
+  assert.is(store.write(["a", "y"]) + store.ingest() + store.write(["m"], 20n), "");
+  const [leader, context] = [store.leaderAt("").node, store.context()];
+  leader.misses = (sent) => isRaft(sent, "append_response");
+  const ingest = { context, sst: SSTMeta.make({ uuid }) };
+  leader.inbox.push({ ...STREAM, event: "opened", call: { method: "Ingest", request: ingest } });
+  store.run(200);
+  assert.is(leader.state!.scheduler.ingesting.length, 1);
+  const request = PrewriteRequest.make({
+    context,
+    mutations: [Mutation.make({ op: Op.Del, key: Key("a") })],
+    range: A_TO_Z,
+    primaryLock: Key("a"),
+    startVersion: 30n,
+    tryOnePc: true,
+  });
+  const deletion = store.ask(leader, { method: "KvPrewrite", request });
+  store.run(100);
+  leader.misses = () => false;
+  assert.is(store.stream(), "");
+  assert.equal(scanned(store, LATE), ["a", "m", "y"]);
+  assert.match(said(store.replies.get(deletion)), "being ingested");
 });
 
 test("RawWrite's pairs are ingested as tables, or else through the log", () => {

@@ -35,9 +35,19 @@ export function rejectionByIngestion(
 ): RegionError | undefined {
   if (ingesting.length === 0) return undefined;
   return ingesting.some(({ start, end }) => keys.some((key) => inRange(key, start, end)))
-    ? serverIsBusy("tables are being ingested into this key range", BACKOFF_MS)
+    ? busy()
     : undefined;
 }
+
+/** For a prewrite with a range, which also relies on the gaps between its keys. */
+export const rejectionOfRange = (
+  { scheduler: { ingesting } }: SchedulerTurn,
+  range: KeyRange,
+): RegionError | undefined =>
+  ingesting.some((closed) => !isEmptyRange(within(closed, range))) ? busy() : undefined;
+
+const busy = (): RegionError =>
+  serverIsBusy("tables are being ingested into this key range", BACKOFF_MS);
 
 /** If the result is that of an ingest entry, opens its range and answers its job. */
 export function onIngestSettled(turn: SchedulerTurn, { ticket, error }: ApplyResult): void {

@@ -17,10 +17,12 @@ import type { Replica } from "../../region/replica.ts";
 import { suspendWrite } from "../reads/work.ts";
 import { readForWrite } from "./budget.ts";
 import { closeForDeletion } from "./deleting.ts";
+import { rejectionOfRange } from "./ingesting.ts";
+import { endWith } from "./running.ts";
 import type { Running } from "./state.ts";
 import { type SchedulerTurn, setRunning } from "./turn.ts";
 
-/** The write with all its keys in its chunk; undefined while it waits or searches. */
+/** The write with all keys in its chunk; undefined while it waits or searches, or if it ends. */
 export function searchRange(
   turn: SchedulerTurn,
   running: Running,
@@ -30,6 +32,11 @@ export function searchRange(
   const { ticket, skipped, memoryLocks } = running;
   const { term } = replica.raft;
   const range = rangeOf(request.range!);
+  const rejection = rejectionOfRange(turn, range);
+  if (rejection !== undefined) {
+    endWith(turn, running, rejection);
+    return undefined;
+  }
   if (!closeForDeletion(turn, ticket, range)) return undefined;
   // Another leader may have written since an earlier slice.
   const earlier = skipped?.term === term ? running.chunk! : wholeChunk([range.start]);
