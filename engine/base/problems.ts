@@ -33,6 +33,9 @@ export const INCONSISTENT = "state is inconsistent with another node's";
 /** A store's leaders get no response from the subject, another store. PD marks that store. */
 export const SILENT_STORE = "a store does not answer Raft messages";
 
+/** A store notes it about a region, and about at most `MAX_SUBJECTS` of them. */
+export const NO_LEADER = "a replica has no leader";
+
 /** PD notes both about a region. It does not notice when their cause ends. */
 export const OPERATOR_TIMED_OUT = "an operator timed out";
 export const NO_OPERATOR = "no operator can be made";

@@ -67,7 +67,7 @@ export async function overviewOf(
       ...(await blockedRepairs(context)),
       ...reported.problems,
     ]),
-    service: service.describe(members),
+    service: service.describe(members, holes),
     ...(warnings.length > 0 && { warnings }),
     members,
     stores: {

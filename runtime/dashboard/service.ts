@@ -1,10 +1,12 @@
 /** Says whether the data is served, and what the loss of one more node would do. */
+import { NO_LEADER } from "../../engine/base/problems.ts";
 import type { MemberRow, StoreRow } from "../../engine/placement/admin/dashboard-types.ts";
 import type { CallContext } from "../../engine/placement/answer.ts";
-import type { RegionInfo } from "../../engine/placement/catalog/registry.ts";
+import { byId, type RegionInfo } from "../../engine/placement/catalog/registry.ts";
 import { plural } from "../text.ts";
 import { isUnavailable, isUnheard } from "./health.ts";
 import { hasQuorum, isDown } from "./regions.ts";
+import { storeReports } from "./stores.ts";
 
 const MAX_NAMED = 6;
 
@@ -22,16 +24,17 @@ export class ServiceTally {
   constructor(context: CallContext, stores: readonly StoreRow[]) {
     this.#context = context;
     const doubtful = stores.filter((store) => isUnavailable(store) || isUnheard(store));
-    this.#doubtful = new Set(doubtful.map(({ id }) => id));
+    this.#doubtful = new Set([...doubtful.map(({ id }) => id), ...storesWithoutLeader(context)]);
   }
 
   add(info: RegionInfo): void {
     const { peers } = info.region;
     const down = peers.filter((peer) => isDown(this.#context, info, peer));
     const absent = peers.filter((peer) => down.includes(peer) || this.#doubtful.has(peer.storeId));
+    const isLed = info.leader !== undefined && !isDown(this.#context, info, info.leader);
     this.#regions += 1;
     if (!hasQuorum(peers, down)) this.#stopped += 1;
-    else if (!hasQuorum(peers, absent)) this.#unknown += 1;
+    else if (!isLed || !hasQuorum(peers, absent)) this.#unknown += 1;
     else {
       for (const peer of peers) {
         if (absent.includes(peer) || hasQuorum(peers, [...absent, peer])) continue;
@@ -40,8 +43,8 @@ export class ServiceTally {
     }
   }
 
-  /** Whole sentences. */
-  describe(members: readonly MemberRow[]): readonly string[] {
+  /** Whole sentences. `holes` counts the key ranges without a known region. */
+  describe(members: readonly MemberRow[], holes: number): readonly string[] {
     const all = this.#regions;
     if (this.#stopped === all) return ["No data is served."];
     const part = (count: number): string =>
@@ -50,6 +53,7 @@ export class ServiceTally {
     if (this.#stopped > 0) lines.push(`The data in ${part(this.#stopped)} is not served.`);
     if (this.#unknown > 0)
       lines.push(`It is not known whether the data in ${part(this.#unknown)} is served.`);
+    if (holes > 0) lines.push(`No region is known for ${plural(holes, "key range")}.`);
     const isServed = lines.length === 0;
     if (isServed) lines.push("All data is served.");
     const losses = [...this.#storeLoss(part), ...memberLoss(members)];
@@ -66,6 +70,21 @@ export class ServiceTally {
     return [`The loss of store ${stores} would stop ${bound}${part(most)}.`];
   }
 }
+
+/**
+ * The stores on which a region finds no leader although a quorum of its stores is up. They reach PD
+ * but not each other, and no leader is left to report that. A store names only a few regions.
+ */
+const storesWithoutLeader = (context: CallContext): readonly number[] =>
+  storeReports(context).flatMap(({ id, line }) => {
+    const [message, subject = ""] = line.split(": ");
+    if (message !== NO_LEADER) return [];
+    const info = byId(context.leadership.registry, Number(subject.slice("region ".length)));
+    if (info === undefined) return [];
+    const { peers } = info.region;
+    const down = peers.filter((peer) => isDown(context, info, peer));
+    return hasQuorum(peers, down) && peers.some(({ storeId }) => storeId === id) ? [id] : [];
+  });
 
 function memberLoss(members: readonly MemberRow[]): readonly string[] {
   const working = members.filter(({ problem }) => problem === undefined).map(({ name }) => name);

@@ -10,7 +10,12 @@ import {
   StoreHeartbeatRequest,
   StoreStats,
 } from "../../engine/protocol/gen/pdpb.ts";
-import { NO_OPERATOR, OPERATOR_TIMED_OUT, SILENT_STORE } from "../../engine/base/problems.ts";
+import {
+  NO_LEADER,
+  NO_OPERATOR,
+  OPERATOR_TIMED_OUT,
+  SILENT_STORE,
+} from "../../engine/base/problems.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { noteProblem } from "../../engine/placement/schedule/context.ts";
 import { isUnavailable } from "../../runtime/dashboard/health.ts";
@@ -282,6 +287,34 @@ test("a report about a failed store, or about the past, is not listed as a probl
     `store 1: ${problems[0]}`,
   ]);
   assert.equal(warnings, [`${OPERATOR_TIMED_OUT}: ${subject}: some cause`]);
+});
+
+test("data does not count as served if its stores reach PD, but elect no leader", async () => {
+  const model = modelOf(3);
+  model.run(500);
+  const { member } = model;
+  const afterReportOf = async (storeId: number): Promise<string | undefined> => {
+    const stats = StoreStats.make({ storeId, capacity: 2 ** 40, available: 2 ** 40 });
+    const problems = [`${NO_LEADER}: region ${model.regions[0]!.region.id}: no election succeeds`];
+    const request = StoreHeartbeatRequest.make({ header: member.header, stats, problems });
+    model.stores[storeId - 1]!.heartbeatAtMs = Number.POSITIVE_INFINITY;
+    member.send("StoreHeartbeat", request, () => undefined);
+    model.run(100);
+    return (await overviewOf(member.context, [])).service?.join(" ");
+  };
+  // Store 4 has only a leftover of that region.
+  assert.is(
+    await afterReportOf(4),
+    "All data is served. It would survive the loss of any one node.",
+  );
+  assert.is(
+    await afterReportOf(2),
+    "All data is served. The loss of store 1 or 3 would stop 2 of 3 regions.",
+  );
+  assert.is(
+    await afterReportOf(3),
+    "It is not known whether the data in 2 of 3 regions is served. The loss of store 1 or 4 would stop 1 of 3 regions.",
+  );
 });
 
 test("rows within a region follow the prefixes of its keys, and are bounded", () => {

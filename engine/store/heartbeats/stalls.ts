@@ -4,6 +4,7 @@ import type { StoreId } from "../../base/ids.ts";
 import {
   describeProblems,
   MAX_SUBJECTS,
+  NO_LEADER,
   SILENT_STORE,
   withoutProblems,
 } from "../../base/problems.ts";
@@ -16,7 +17,6 @@ import { noteProblem } from "../../region/turn.ts";
 import { isStoreFull } from "../flow/disk-full.ts";
 import type { HeartbeatsTurn } from "./turn.ts";
 
-const NO_LEADER = "a replica has no leader";
 const PENDING = "a peer stays pending";
 const MERGING = "a merge does not finish";
 const GRACE_MS = {
