@@ -65,6 +65,9 @@ test("stores and regions are listed, past a member that is down", async () => {
   assert.equal(column(first.regions, "end"), ["k2", "k3\\x1b"]);
   assert.match(await ctl(`regions --cursor ${first.cursor}`), /^ID.*\n\d+ +k3\\x1b +\(end\).*\n$/);
   assert.equal(column((await json("regions k2")).regions, "start"), ["k2"]);
+  // The raw key k2 sorts before the stored border.
+  const stored = `k2${"\\x00".repeat(6)}\\xf9`;
+  assert.equal(column((await json("regions --raw k2")).regions, "end"), [stored]);
 });
 
 test("watch prints a snapshot and later transactions, also as JSON", async () => {

@@ -74,12 +74,14 @@ export async function regions(text: string | undefined, flags: RegionFlags): Pro
   // Without keyspaces, raw keys are compared with the borders as they are stored.
   const wantsRaw = flags.raw === true && flags.keyspace === undefined;
   const isRaw = wantsRaw || (text === undefined && list.borders === "raw");
-  const border = (digits: string): string =>
-    formatKey(isRaw ? keyFromHex(digits) : decodeBorder(keyFromHex(digits)), flags);
+  const border = (digits: string, keyspace?: BorderKeyspace): string => {
+    const stored = keyFromHex(digits);
+    return formatKey(isRaw && keyspace === undefined ? stored : decodeBorder(stored), flags);
+  };
   const rows = list.regions.map((row) => ({
     ...row,
-    start: border(row.start),
-    end: border(row.end),
+    start: border(row.start, row.startKeyspace),
+    end: border(row.end, row.endKeyspace),
     startHex: row.start,
     endHex: row.end,
   }));
