@@ -4,7 +4,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { Pool, type PoolClient, types } from "pg";
 import { amended, COLUMNS, type Order, schemaOf, type Shape } from "./orders.ts";
-import { AMEND, GET, SCANS, statementsOf, tableOf } from "./sql.ts";
+import { AMEND, cellsOf, GET, INCREMENT, INSERT, SCANS, statementsOf, tableOf } from "./sql.ts";
 import { literal, POSTGRES_CONNECTIONS, runProgram, runScript } from "./target.ts";
 import type { Table, Target, TargetOf } from "./target.ts";
 
@@ -49,10 +49,13 @@ export async function postgresTable(target: TargetOf<"postgres">, shape: Shape):
     $5::text[], $6::int[], $7::text[])`;
   const copyFrom = (path: string, to: Target): Promise<string> =>
     psql(to, tableOf(shape), `\\copy orders from '${path}' csv header`);
+  const statements = statementsOf((text, ...values) => run(pool, text, values), parse);
   return {
-    ...statementsOf((text, ...values) => run(pool, text, values), parse),
+    ...statements,
+    remove: (range) => (range ? statements.remove(range) : pool.query("TRUNCATE orders")),
     insert(orders) {
       const rows = orders.map(parse);
+      if (rows.length === 1) return run(pool, INSERT, cellsOf(rows[0]!));
       const columns = COLUMNS.map((name) => rows.map((row) => row[name]));
       return run(pool, insertMany, columns);
     },
@@ -63,11 +66,13 @@ export async function postgresTable(target: TargetOf<"postgres">, shape: Shape):
         for (let page; (page = (await on.query(FETCH)).rows).length > 0;)
           for (const row of page) visit(parse(row));
       }),
-    amend: (id) =>
-      transaction(async (on) => {
+    amend(id, isLocking) {
+      if (!isLocking) return run(pool, INCREMENT, [id]);
+      return transaction(async (on) => {
         const { placed, cents } = amended(parse((await run(on, `${GET} FOR UPDATE`, [id]))[0]));
         await run(on, AMEND, [placed, cents, id]);
-      }),
+      });
+    },
     checkIndexes: () => pool.query(CHECK),
     close: () => pool.end(),
     backup: (path) => tool(target, "pg_dump", "-Fc", "-Z0", "-f", path),

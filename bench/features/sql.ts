@@ -23,6 +23,9 @@ type Statements = Pick<
 
 export const GET = "SELECT * FROM orders WHERE id = $1";
 export const AMEND = "UPDATE orders SET placed = $1, cents = $2 WHERE id = $3";
+/** What `amended` does, without a read. */
+export const INCREMENT = "UPDATE orders SET placed = placed + 1, cents = cents + 1 WHERE id = $1";
+export const INSERT = "INSERT INTO orders VALUES ($1, $2, $3, $4, $5, $6, $7)";
 export const SCANS: Readonly<Record<ScanOrder, string>> = {
   id: "SELECT * FROM orders ORDER BY id",
   reverse: "SELECT * FROM orders ORDER BY id DESC",

@@ -8,7 +8,7 @@ import { createInterface } from "node:readline";
 import type * as Sqlite from "@photostructure/sqlite";
 import { batchesOfCsv } from "./csv.ts";
 import { amended, type Id, type Order, schemaOf, type Shape } from "./orders.ts";
-import { AMEND, cellsOf, GET, SCANS, statementsOf, tableOf } from "./sql.ts";
+import { AMEND, cellsOf, GET, INCREMENT, INSERT, SCANS, statementsOf, tableOf } from "./sql.ts";
 import { literal, runScript, type Table, type Target } from "./target.ts";
 
 const require = createRequire(import.meta.url);
@@ -19,7 +19,6 @@ const LIBRARY = process.version.startsWith("v20.")
   : "node:sqlite";
 const { DatabaseSync, backup } = require(LIBRARY) as typeof Sqlite;
 
-const INSERT = "INSERT INTO orders VALUES (?, ?, ?, ?, ?, ?, ?)";
 const WRITE_CHARACTERS = 1 << 20;
 
 /** Runs a query with one parameter in a new process, and returns the first cell. */
@@ -27,6 +26,8 @@ export const sqliteProcess = (file: string, text: string, value: Id): Promise<st
   runScript(`const require = process.getBuiltinModule("module").createRequire(process.execPath);
     const db = new (require(${literal(LIBRARY)}).DatabaseSync)(${literal(file)});
     console.log(Object.values(db.prepare(${literal(text)}).get(${literal(value)}))[0]);`);
+
+const positional = (text: string): string => text.replaceAll(/\$\d+/g, "?");
 
 function fileOf(target: Target): string {
   assert(target.type === "sqlite");
@@ -54,8 +55,7 @@ export function sqliteTable(target: Target, shape: Shape): Table {
   const parse = (row: unknown): Order => schema.parse(row);
   const statements = new Map<string, Sqlite.StatementSyncInstance>();
   const prepared = (text: string): Sqlite.StatementSyncInstance =>
-    statements.get(text) ??
-    statements.set(text, db.prepare(text.replaceAll(/\$\d+/g, "?"))).get(text)!;
+    statements.get(text) ?? statements.set(text, db.prepare(positional(text))).get(text)!;
   const query = (text: string, ...values: unknown[]): unknown[] => prepared(text).all(...values);
   const transaction = (body: () => unknown): void => {
     prepared("BEGIN IMMEDIATE").run();
@@ -64,7 +64,7 @@ export function sqliteTable(target: Target, shape: Shape): Table {
   };
   const load = async (to: Target, batches: AsyncIterable<readonly Order[]>): Promise<void> => {
     const other = open(to, shape);
-    const insert = other.prepare(INSERT);
+    const insert = other.prepare(positional(INSERT));
     other.exec("BEGIN");
     for await (const batch of batches) for (const order of batch) insert.run(...cellsOf(order));
     other.exec("COMMIT");
@@ -83,11 +83,13 @@ export function sqliteTable(target: Target, shape: Shape): Table {
     scan(order, visit) {
       for (const row of prepared(SCANS[order]).iterate()) visit(parse(row));
     },
-    amend: (id) =>
-      transaction(() => {
+    amend(id, isLocking) {
+      if (!isLocking) return prepared(INCREMENT).run(id);
+      return transaction(() => {
         const { placed, cents } = amended(parse(query(GET, id)[0]));
         prepared(AMEND).run(placed, cents, id);
-      }),
+      });
+    },
     checkIndexes: () =>
       assert.deepEqual(Object.values(query("PRAGMA integrity_check(orders)")[0]!), ["ok"]),
     close: () => db.close(),

@@ -13,7 +13,8 @@ import { PAGE_ROWS, type ScanOrder, type Table, type Target } from "./target.ts"
 
 const MANY_KEYS = 100;
 const MOST_UPDATES = 5000;
-const PROCESSES = 3;
+/** Linux counts an ended process's CPU time in ticks of 10 ms, so short ones must be many. */
+const PROCESSES_MS = 600;
 const PAGES_AFTER_DELETION = 20;
 const READER_IDS = 1000;
 /** A new database is not shared, so the shared mode would repeat the embedded one. */
@@ -94,7 +95,7 @@ const processStep = (title: string, start: "newProcess" | "commandGet"): Step<Ta
     const get = async (): Promise<void> =>
       assert.equal(await table[start](order.id), order.reference);
     await table.publish?.(order);
-    await table.unlocked(() => get().then(() => times(context, PROCESSES, get)));
+    await table.unlocked(() => repeat({ ...context, ms: Math.max(context.ms, PROCESSES_MS) }, get));
   },
 });
 

@@ -42,7 +42,7 @@ export interface Table extends Tools {
   count(): Awaitable<number>;
   countByCustomer(): Awaitable<number>;
   scan(order: ScanOrder, visit: (order: Order) => void): Awaitable<void>;
-  /** Reads the order and writes it as `amended`, in one transaction. */
+  /** Makes the order `amended`, atomically. With `isLocking`, it first reads it under a lock. */
   amend(id: Id, isLocking: boolean): Awaitable<unknown>;
   /** Sets the status "closed", in one transaction. */
   closeOrders(range: IdRange): Awaitable<unknown>;
