@@ -25,14 +25,16 @@ test("a call that asks for more than its transaction gives is refused", () =>
       weak,
     );
     assert.match((await fails(scanning, "misuse")).message, "option isolation has no effect");
-    const writing = client.transaction((t) => notes.put(t, [1], "a", { pessimistic: true }));
-    assert.match((await fails(writing, "misuse")).message, "option pessimistic has no effect");
-    await client.transaction((t) => notes.put(t, [1], "a", { isolation: "serializable" }));
-    await client.transaction((t) => notes.put(t, [1], "a", strict), strict);
-    await notes.put(client, [2], "b", strict);
-    await notes.get(client, [2], strict);
-    await notes.delete(client, [2], strict);
-    assert.is(await notes.clear(client, strict), 1);
+    for (const space of [notes, collection("texts", { key: ["integer"], value: codecs.text })]) {
+      const writing = client.transaction((t) => space.put(t, [1], "a", { pessimistic: true }));
+      assert.match((await fails(writing, "misuse")).message, "option pessimistic has no effect");
+      await client.transaction((t) => space.put(t, [1], "a", { isolation: "serializable" }));
+      await client.transaction((t) => space.put(t, [1], "a", strict), strict);
+      await space.put(client, [2], "b", strict);
+      await space.get(client, [2], strict);
+      await space.delete(client, [2], strict);
+      assert.is(await space.clear(client, strict), 1);
+    }
   }).then((warnings) => assert.equal(warnings, [])));
 
 test("an undefined prefix is refused in each call, and any undefined bound in a deletion", () =>

@@ -102,7 +102,7 @@ export class Writer {
   }
 
   write(write: RecordWrite): Promise<void> {
-    this.parts.cluster.options.check(write.options, PUT_RULES);
+    this.parts.cluster.options.checkInTransaction(write.options, PUT_RULES, this.parts.options);
     return this.alone(write.layout, write, () => this.#write(write, this.#waitingCalls));
   }
 
