@@ -13,6 +13,7 @@ import { withCalls } from "../../sim/workloads/library.ts";
 import { compileScenario } from "../../simhost/scenarios/compile.ts";
 import type { ScenarioDefinition } from "../../simhost/simulation/index.ts";
 import { suite } from "../harness.ts";
+import { observed, releases } from "./collection-support.ts";
 import { SimulatedCluster } from "./simulated.ts";
 
 const test = suite("client/priority");
@@ -86,6 +87,18 @@ for (const [ofConnection, ofTransaction, expected] of [
       assertPriority(calls, CommandPri[expected], methods);
     }));
 }
+
+test("a build and a check give their priority to the reads of records and entries", () =>
+  cluster.run(async (client, given) => {
+    const { plain, parcels } = releases();
+    const { ports, seen } = observed(given);
+    const own = cluster.clientOf(ports);
+    await plain.put(client, [1], { code: "a", depot: "x" });
+    await parcels.indexes.byDepot.build(own, { priority: "low" });
+    await parcels.indexes.byDepot.check(own, { priority: "low" });
+    const bulk = seen.calls.filter(({ method }) => method !== "KvGet");
+    assertPriority(bulk, CommandPri.Low, "KvScan KvPrewrite");
+  }));
 
 for (const [connect, methods] of [
   [connectRaw, "RawPut RawGet"],

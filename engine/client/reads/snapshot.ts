@@ -24,10 +24,10 @@ import { setConnection } from "../connection.ts";
 import { ClientError } from "../errors.ts";
 import { describeLock, keyFailure } from "../locks/key-errors.ts";
 import { waitToRead } from "../locks/lock-waits.ts";
-import { CALL_RULES, SCAN_RULES } from "../options.ts";
+import { CALL_RULES, priorityOf, SCAN_RULES } from "../options.ts";
 import { type Page, pageOf, type PageRequest, type RangeOptions, scan } from "../routing/paging.ts";
 import type { ScanReply } from "../routing/paging.ts";
-import type { Signal } from "../ports.ts";
+import type { Priority, Signal } from "../ports.ts";
 import { splitBatches, mapBatches, itself, sizeOfKey } from "../routing/batches.ts";
 import { readFromOf, type ReplicaOptions } from "../routing/reading.ts";
 import { readInPages, TARGET_BYTES } from "../routing/reply-size.ts";
@@ -87,11 +87,10 @@ export class Snapshot {
   readonly #cluster: Cluster;
   readonly #resolver: LockResolver;
   readonly #isolation: Isolation;
+  readonly #priority: Priority | undefined;
   /** Replicas that are asked first. */
   readonly #first: SendOptions;
-  /**
-   * Transactions met that cannot commit at or below the timestamp any more, and those that have.
-   */
+  /** Transactions met that can no longer commit at or below the timestamp, and those that have. */
   #resolved: Set<bigint> | undefined;
   #committed: Set<bigint> | undefined;
   #mayBeFuture: boolean;
@@ -118,6 +117,7 @@ export class Snapshot {
     this.#cluster = cluster;
     this.#resolver = resolver;
     this.#isolation = options.isolation ?? "snapshot";
+    this.#priority = priorityOf(options);
     if (this.#isolation === "read_committed") markAsIgnoringLocks(this);
     const readFrom = readFromOf(options);
     this.#first = readFrom === undefined ? REPEATABLE : { ...REPEATABLE, readFrom };
@@ -179,7 +179,9 @@ export class Snapshot {
   /** The waits of one read: for those who put several calls together. */
   backoff(options: ReadOptions): Backoff {
     this.#cluster.options.check(options, CALL_RULES);
-    return Backoff.ofCall(this.#cluster.ports, options);
+    const backoff = Backoff.ofCall(this.#cluster.ports, options);
+    backoff.priority = this.#priority;
+    return backoff;
   }
 
   /** As `get`, in the engine's keys. */
