@@ -88,7 +88,7 @@ const EXAMPLES: Break[] = [
   { options: {}, regions: ["a", "n"], fates: ARRIVES },
   { options: {}, regions: ["a", "n"], fates: ["arrives"] },
   { options: { ...TWO_PHASES, lockTtlMs: 2 ** 50 }, regions: ["a"], fates: ["answered"] },
-  { options: {}, regions: ["a"], keysPerRegion: 300, fates: ["answered", "arrives"] },
+  { options: { onePC: false }, regions: ["a"], keysPerRegion: 300, fates: ["answered", "arrives"] },
 ];
 
 test("the outcome is what readers see, whenever the delayed requests arrive", async () => {
