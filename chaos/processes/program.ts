@@ -9,7 +9,7 @@ import { RunFailure } from "../failure.ts";
 import type { Variables } from "./environment.ts";
 import { groupsBelow, isGroupAlive, killHeirs, signalGroup } from "./leftovers.ts";
 import { OutputFile } from "./output.ts";
-import { openPipe, type Pipe } from "./pipe.ts";
+import { blockingOption, openPipe, type Pipe } from "./pipe.ts";
 import type { Workspace } from "./workspace.ts";
 
 /** Where a command's output goes: into `Ending.output`, to the user's terminal, or to both. */
@@ -45,7 +45,7 @@ export async function runProgram(workspace: Workspace, launch: Launch): Promise<
   try {
     const pipes = await openPipes(workspace.directory, launch.outputMode);
     readers.push(...pipes.map(({ reader }) => reader));
-    const child = start(launch, pipes, output);
+    const child = start(launch, pipes, output, workspace.directory);
     readers.push(...[child.stdout, child.stderr].filter((one) => one !== null));
     const closed = readers.map((reader, i) => {
       reader.on("data", (bytes: Buffer) => {
@@ -74,7 +74,12 @@ async function openPipes(directory: string, outputMode: OutputMode): Promise<rea
   return [first, second].filter((one) => one !== undefined);
 }
 
-function start(launch: Launch, pipes: readonly Pipe[], output: OutputFile): ChildProcess {
+function start(
+  launch: Launch,
+  pipes: readonly Pipe[],
+  output: OutputFile,
+  directory: string,
+): ChildProcess {
   const { command, variables, pd, outputMode } = launch;
   const withPd = (text: string): string => text.replaceAll("{pd}", pd);
   const shell = typeof command === "string";
@@ -83,6 +88,9 @@ function start(launch: Launch, pipes: readonly Pipe[], output: OutputFile): Chil
   for (const [name, value] of Object.entries(variables)) env[name] = withPd(value);
   const other = outputMode === "shown" ? "inherit" : "pipe";
   try {
+    if (pipes.length > 0)
+      env["NODE_OPTIONS"] =
+        `${blockingOption(directory, pipes)} ${env["NODE_OPTIONS"] ?? ""}`.trim();
     return spawn(file, args, {
       shell,
       env,
