@@ -23,7 +23,7 @@ import { assert } from "../../engine/base/assert.ts";
 import { baseOf, decisionsOf, seededDraws } from "../../sim/base/decisions/decisions.ts";
 import * as randoms from "../../sim/base/random.ts";
 import { retryDivisor } from "../../sim/frontends/simulation/calls/rates.ts";
-import { isHidden, softened } from "./absorbed.ts";
+import { kindsAt, softened } from "./absorbed.ts";
 import { cutCostMs } from "./acts/repeats.ts";
 import { CATALOG, type Choice, type Kind } from "./catalog.ts";
 import { choiceOf, type Fault, weightAt } from "./choices.ts";
@@ -92,10 +92,7 @@ export function drawing(seed: number, mix: Mix, spared: number = sparedBy(seed, 
   let hasDrawn = false;
   return (place) => {
     const { site, number, key, keyNumber, ownMs, earlier, allows } = place;
-    const kinds = mix.kinds.filter(
-      (kind) => mix.onlyHidden !== true || isHidden(kind, place.target),
-    );
-    const options = optionsAt(place, kinds).filter(
+    const options = optionsAt(place, kindsAt(place.target, mix)).filter(
       ({ costMs }) =>
         costMs <= SLOW_MS ||
         (ownMs >= nextSlowMs && (hasSlow || place.target.exchange.client !== "go")),

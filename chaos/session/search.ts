@@ -3,7 +3,7 @@
  * user has asked to keep going. The reruns of a failure begin when no seed runs any more.
  */
 import { RunFailure } from "../failure.ts";
-import { drawing, sparedBy } from "../faults/draws.ts";
+import { type Draw, drawing, sparedBy } from "../faults/draws.ts";
 import { type Mix, mixOf, sizeFor } from "../faults/kinds.ts";
 import { describeStall, headline } from "../report.ts";
 import type { Result } from "../run.ts";
@@ -102,11 +102,19 @@ export class Search {
   async #runMix(name: string, seed: number, mix: Mix): Promise<Result> {
     const size = sizeFor(mix.kinds);
     if (mix.kinds.length === 0) return this.#runner.run(name, size, () => undefined);
-    const result = await this.#runner.run(name, size, () => drawing(seed, mix));
+    const result = await this.#runner.run(name, size, () => this.#drawing(seed, mix));
     const { failure, faults, wasUnused } = result;
     const passedWithoutFault = failure === undefined && !wasUnused && faults.length === 0;
     if (this.#isStopped || !passedWithoutFault || sparedBy(seed, mix) === 0) return result;
-    return this.#runner.run(name, size, () => drawing(seed, mix, 0));
+    return this.#runner.run(name, size, () => this.#drawing(seed, mix, 0));
+  }
+
+  #drawing(seed: number, mix: Mix, spared?: number): Draw {
+    const draw = drawing(seed, mix, spared);
+    return (place) => {
+      this.#summary.omissions.note(place.target, mix);
+      return draw(place);
+    };
   }
 
   #keep(finding: Finding, isNew: boolean): void {

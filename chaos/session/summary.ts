@@ -1,5 +1,6 @@
 /** Adds up the runs of the seeds, and groups their failures by the tests that failed. */
 import { describeProtections, type Protection } from "../cluster/protections.ts";
+import { Omissions } from "../faults/absorbed.ts";
 import { addCoverage, describeCoverage, NO_COVERAGE } from "../faults/coverage.ts";
 import { type Kind, KINDS } from "../faults/kinds.ts";
 import { counted, describeCounts } from "../report.ts";
@@ -22,6 +23,7 @@ export function describeGroups(groups: readonly string[]): string {
 }
 
 export class Summary {
+  readonly omissions: Omissions = new Omissions();
   #passed = 0;
   #failed = 0;
   #lateRequests = 0;
@@ -74,6 +76,7 @@ export class Summary {
     const late = `${counted(this.#lateRequests, "request")} came too close to the timeout to get a fault. Raise --timeout.`;
     return [
       ...describeCoverage(this.#coverage),
+      ...this.omissions.describe(),
       ...(this.#lateRequests > 0 ? [late] : []),
       ...describeProtections(this.#protections),
       ...(hasTested ? this.#verdictLines() : []),

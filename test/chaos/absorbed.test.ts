@@ -1,6 +1,7 @@
 /** `--faults absorbed` stays within what each client hides. */
 import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
+import { Omissions } from "../../chaos/faults/absorbed.ts";
 import type { Fault } from "../../chaos/faults/choices.ts";
 import { drawing, replaying } from "../../chaos/faults/draws.ts";
 import { ABSORBED, type Kind, KINDS, mixOf } from "../../chaos/faults/kinds.ts";
@@ -58,15 +59,41 @@ test("a hold ends well before a stated deadline, unless errors are wanted", asyn
     return Math.max(...holds.map(({ seconds }) => seconds));
   };
   const held = [];
-  for (const timeoutMs of [100, 200, 1000, 20_000, 0])
-    held.push(await longest(ABSORBED, timeoutMs));
-  assert.equal(held, [0, 0.05, 0.5, 1.5, 1.5]);
+  for (const timeoutMs of [200, 1000, 20_000, 0]) held.push(await longest(ABSORBED, timeoutMs));
+  assert.equal(held, [0.05, 0.5, 1.5, 1.5]);
+  assert.equal(await drawnFor("java", "KvGet", ["hold"], 100), []);
   assert.ok((await longest(KINDS, 200)) >= 1.5);
 });
 
 test("a short deadline is spared the changes that usually take longer", async () => {
   const drawn = await drawnFor("java", "RawGet", ABSORBED, 200);
   assert.equal(new Set(drawn.map(({ kind }) => kind)), new Set(["hold", "split"]));
+});
+
+test("the summary says what the seeds have left out", async () => {
+  const said = async (client: Sender, key: string, timeoutMs: number, selected = ABSORBED) => {
+    const omissions = new Omissions();
+    for (let seed = 1; seed <= 10; seed++) {
+      const { call } = relayOf(
+        ({ target }) => void omissions.note(target, mixOf(seed, selected)),
+        client,
+      );
+      await call("RawGet", { key, context: { maxExecutionDurationMs: timeoutMs } });
+    }
+    return omissions.describe().slice(1).join("\n");
+  };
+  assert.match(
+    await said("rust", "shop/order/1", 2000),
+    /^ {2}Calls got no split or merge or move if.*$/,
+  );
+  assert.match(
+    await said("java", "k", 200),
+    /^.* 200 ms, got no merge or move or new-leader or long hold.$/,
+  );
+  assert.match(await said("go", "shop/order/1", 20_000), /^ {2}No split divided raw keys.*$/);
+  assert.is(await said("go", "k", 20_000), "");
+  assert.is(await said("rust", "shop/order/1", 200, ["split"]), "");
+  assert.is(await said("java", "shop/order/1", 200, KINDS), "");
 });
 
 test("a request does not wait for a slow change, which then does not cover it", async () => {
