@@ -3,7 +3,7 @@ import type { Key } from "../../engine/base/bytes.ts";
 import { printable } from "../../runtime/printable.ts";
 import { clientKeyText } from "../../sim/base/trace/key-text.ts";
 import { describeRequest, NAMED_KEYS } from "../../sim/frontends/simulation/calls/requests.ts";
-import type { Target } from "./traffic/targets.ts";
+import { isRead, type Target } from "./traffic/targets.ts";
 import type { Transaction } from "./traffic/transactions.ts";
 
 type Described = Pick<Target, "request" | "txn">;
@@ -21,7 +21,11 @@ const keysOf = ({ request, txn }: Described): readonly Key[] =>
 export function describeTarget(target: Described): string {
   const { request, txn } = target;
   const text = printable(describeRequest({ ...request, keys: keysOf(target) }));
-  return (txn ? `${txn.name}'s ` : "") + text;
+  // A deleted range ends just after its last key.
+  const last = isRead(target) ? undefined : txn?.deletedRange?.end.replace(/\0$/, "");
+  const range =
+    last === undefined ? "" : `, which deletes all keys up to ${keyOf(target, last as Key)}`;
+  return (txn ? `${txn.name}'s ` : "") + text + range;
 }
 
 /** The keys that `describeTarget` names. */

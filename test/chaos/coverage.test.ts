@@ -3,6 +3,7 @@ import * as assert from "uvu/assert";
 import { addCoverage, describeCoverage, MAX_SORTS } from "../../chaos/faults/coverage.ts";
 import { type Draw, replaying } from "../../chaos/faults/draws.ts";
 import { isSuccess } from "../../chaos/relay/exchange.ts";
+import { Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../harness.ts";
 import { fault, relayOf } from "./mock-relay.ts";
 
@@ -123,6 +124,28 @@ test("Java's warm-up and probes, and periodic calls, are not the program", async
   const untraced = relayOf(always, "java");
   for (const key of ["a", "b"]) await untraced.call("RawGet", { key });
   assert.equal([java.acted.length, untraced.acted.length], [1, 2]);
+});
+
+test("a fault at the deletion of a range names the range, and waits for any of its keys", async () => {
+  const hold = fault("hold", "prewrite row", { variant: "key", seconds: 5 });
+  const { call, begin, acted } = relayOf(replaying([hold]), "rutile");
+  const deletion = call("KvPrewrite", {
+    startVersion: 100n,
+    primaryLock: "row/1",
+    mutations: [{ op: Op.Del, key: "row/1" }],
+    range: { startKey: "row/1", endKey: "row/9\0" },
+    tryOnePc: true,
+  });
+  await begin("one-phase").commit("row/5");
+  await deletion;
+  assert.is(acted[0]!.request, "T1's prewrite of row/1, which deletes all keys up to row/9");
+  assert.match(acted[0]!.effect(), "held until after T2's prewrite of row/5");
+});
+
+test("a program that only locks keys has not stopped calling the stores", async () => {
+  const { call, injector } = relayOf(replaying([]), "go");
+  await call("KvPessimisticLock", { startVersion: 1n, mutations: [{ key: "key" }] });
+  assert.ok(injector.traffic.activity.silenceAt(injector.time.elapsedMs).readMs < Infinity);
 });
 
 test.run();

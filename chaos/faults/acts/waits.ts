@@ -44,7 +44,7 @@ export class Waits {
 const keysOf = ({ txn, request }: Target): Key[] => [...request.keys, ...(txn?.writes ?? [])];
 
 function covers(one: Target, other: Target): boolean {
-  const { range } = one.request;
+  const range = one.request.range ?? one.txn?.deletedRange;
   const own = new Set(keysOf(one));
   return keysOf(other).some(
     (key) => own.has(key) || (range && inRange(key, range.start, range.end)),

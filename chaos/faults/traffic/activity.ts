@@ -2,6 +2,7 @@
  * When the program's requests last succeeded or failed, which tells a slow program from a hung one.
  */
 import type { KvPair } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { isSuccess, type Outcome } from "../../relay/exchange.ts";
 import { isRead, isWrite, type Target } from "./targets.ts";
 
@@ -12,6 +13,14 @@ export interface Silence {
   readonly failureMs: number;
 }
 
+/** The reads that `isRead` leaves out. */
+const OTHER_READS: readonly TikvCall["method"][] = [
+  "Coprocessor",
+  "KvPessimisticLock",
+  "RawBatchScan",
+  "RawChecksum",
+];
+
 export class Activity {
   #writeMs = -Infinity;
   #readMs = -Infinity;
@@ -20,7 +29,8 @@ export class Activity {
   note(target: Target, outcome: Outcome, nowMs: number): void {
     if (!isSuccess(outcome) || hasMetLock(outcome)) this.#failureMs = nowMs;
     else if (isWrite(target)) this.#writeMs = nowMs;
-    else if (isRead(target) || target.exchange.call.method === "Coprocessor") this.#readMs = nowMs;
+    else if (isRead(target) || OTHER_READS.includes(target.exchange.call.method))
+      this.#readMs = nowMs;
   }
 
   silenceAt(nowMs: number): Silence {

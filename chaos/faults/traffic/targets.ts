@@ -34,7 +34,7 @@ const { DO_PESSIMISTIC_CHECK } = rpc.PrewriteRequest_PessimisticAction;
 /** A request at which no fault begins, but that a cut may fail, such as a heartbeat. */
 const OTHER: requests.Request = { kind: "status check", keys: [], tables: [] };
 
-export const isRead = ({ request }: Target): boolean =>
+export const isRead = ({ request }: Pick<Target, "request">): boolean =>
   request.kind === "read" || request.kind === "scan";
 
 /** Whether the success of this request changes what others read. */

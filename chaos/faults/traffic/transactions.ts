@@ -29,6 +29,8 @@ export interface Transaction {
   attempts: number;
   hasRead?: boolean;
   hasDeleted?: boolean;
+  /** The range that its prewrite deletes, of which `writes` has only the start. */
+  deletedRange?: KeyRange;
   /** The beginning of the first value that it writes. */
   firstValue?: string;
   /** The length of the keyspace's prefix in each key. */
@@ -74,7 +76,8 @@ export class Transactions {
     const txn = this.#recent.get(startTs) ?? this.#begin(startTs, fields.context);
     if (call.method === "KVPessimisticRollback" && txn.wasChecked === true) return undefined;
     if (call.method !== "KvPrewrite") return txn;
-    const { primaryLock, tryOnePc, useAsyncCommit, mutations } = call.request;
+    const { primaryLock, tryOnePc, useAsyncCommit, mutations, range } = call.request;
+    if (range !== undefined) txn.deletedRange = { start: range.startKey, end: range.endKey };
     txn.primary = primaryLock;
     txn.firstValue ??= valueOf(call.request);
     txn.hasDeleted ||= mutations.some(({ op }) => op === Op.Del);
