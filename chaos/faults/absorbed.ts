@@ -25,7 +25,7 @@ function outlastsDeadline(kind: Kind, exchange: Exchange): boolean {
   return CATALOG[kind].choices.some(outlasts);
 }
 
-/** A change outlasts its request, so it is kept from all calls whose client may later fail a scan. */
+/** A change outlasts its request, so it is kept from all calls whose client may fail a scan. */
 function breaksScans(kind: Kind, { habits, call }: Exchange): boolean {
   const isRaw = call.method.startsWith("Raw");
   if (kind === "move")

@@ -18,7 +18,7 @@ const MAX_LINE_LENGTH = 2000;
 const NOISE =
   /^\s*(at \S.*[\d)]( \{)?$|at \S+ \(|>?\s*\d*\s?\|( |$)|note: run with `RUST_BACKTRACE)/;
 
-/** In the order of the output, and each name once. */
+/** In the order of the output. Tests of one name, as in two packages, share an entry. */
 export function failedTests(output: Buffer | undefined): readonly FailedTest[] {
   const lines = (output?.toString() ?? "")
     .split(/\r?\n/)
@@ -29,8 +29,11 @@ export function failedTests(output: Buffer | undefined): readonly FailedTest[] {
     for (const { pattern, read } of RUNNERS) {
       const match = pattern.exec(line);
       for (const found of match === null ? [] : read(match, lines, i)) {
-        const test = tidied(found);
-        if (!tests.get(test.name)?.message.length) tests.set(test.name, test);
+        const { name, message } = tidied(found);
+        const earlier = tests.get(name)?.message ?? [];
+        const added = message.filter((one) => !earlier.includes(one));
+        if (earlier.length < 2 * MAX_MESSAGE_LINES)
+          tests.set(name, { name, message: [...earlier, ...added] });
       }
     }
     if (tests.size >= MAX_TESTS) break;

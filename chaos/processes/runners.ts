@@ -168,8 +168,9 @@ const NODE: readonly Runner[] = [
       const next = until(lines, index, /^ {2}\d+\) |^\s+at /);
       const length = first.endsWith(":") ? 0 : next.findIndex((line) => line.endsWith(":")) + 1;
       const words = [first, ...next.slice(0, length)].map((line) => line.trim());
-      const isList = previous(lines, index, (line) => /^ {2}\d+ (failing|passing)/.test(line));
-      if (!words.at(-1)!.endsWith(":") || !lines[isList]?.endsWith("failing")) return [];
+      if (!words.at(-1)!.endsWith(":")) return [];
+      const list = previous(lines, index, (line) => /^ {2}\d+ (failing|passing)/.test(line));
+      if (!lines[list]?.endsWith("failing")) return [];
       if (next.slice(0, length).some((line) => !line.startsWith("       "))) return [];
       return [{ name: words.join(" › ").slice(0, -1), message: next.slice(length) }];
     },

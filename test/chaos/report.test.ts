@@ -109,4 +109,11 @@ test("a timeout's report tells a slow program from one that polls, fails or hang
   assert.match(describeStall({ timeoutMs: 1, outputMs: 0, requests: undefined })[0]!, "unknown");
 });
 
+test("a failed test does not hide its namesake in another package", () => {
+  const failure = (why: string): string => `--- FAIL: TestBasic (0.00s)\n    ${why}\nFAIL\n`;
+  const message = ["orders_test.go:7: lost", "stock_test.go:9: twice"];
+  const output = Buffer.from([...message, ...message].map(failure).join(""));
+  assert.equal(failedTests(output), [{ name: "TestBasic", message }]);
+});
+
 test.run();
