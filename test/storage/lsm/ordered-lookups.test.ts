@@ -96,6 +96,26 @@ test("adjacent keys in cached blocks need few searches", () => {
   }
 });
 
+test("they pass the gaps of a run, and find the first and last key of each table", () => {
+  const disk = new MemoryDisk();
+  const firsts = [20, 40, 43];
+  const run = firsts.map((first) => {
+    const entries = [first, first + 2].map((i) => [keyAt(i), valueOf(i)] as const);
+    return build(disk, first, { cf: "default", entries, rangeTombstones: [] }, OPTIONS);
+  });
+  const stack = {
+    memtable: emptyMemtable(),
+    layers: [],
+    version: versionOf({ default: [[], run] }),
+  };
+  const keys = Array.from({ length: 60 }, (_, i) => keyAt(i));
+  for (const reverse of [false, true]) {
+    const get = stackView(stack, new TableCache(disk, 1 << 20)).inOrder!("default", reverse);
+    const found = ordered(keys, reverse).filter((key) => get(key) !== undefined);
+    assert.equal(found, ordered([20, 22, 40, 42, 43, 45].map(keyAt), reverse));
+  }
+});
+
 test("a key out of order is a bug", () => {
   const { disk, stack } = threeTables();
   const get = stackView(stack, new TableCache(disk, 0)).inOrder!("default", false);

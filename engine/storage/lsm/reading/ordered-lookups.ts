@@ -11,7 +11,7 @@ import { type Key, keyAfter } from "../../../base/bytes.ts";
 import * as tree from "../../../base/tree.ts";
 import { type Entry, type EntryCursor, type TableMeta, TOMBSTONE } from "../../table/types.ts";
 import type { ColumnFamily } from "../../types.ts";
-import { type Run, tableOf } from "../run.ts";
+import { firstReaching, type Run } from "../run.ts";
 import type { Memtable, Stack } from "../types.ts";
 import { inMemtable, inTable, lookUp, type TableReader } from "./stack.ts";
 
@@ -126,6 +126,7 @@ class RunSource implements Source {
   /** The next seek follows this many ordinary lookups, of which `#lookupsMade` have been made. */
   #delay = FIRST_DELAY;
   #lookupsMade = 0;
+  #hasEnded = false;
 
   constructor(lookups: OrderedLookups, run: Run) {
     this.#lookups = lookups;
@@ -133,6 +134,7 @@ class RunSource implements Source {
   }
 
   find(key: Key): Entry | undefined {
+    if (this.#hasEnded) return undefined;
     const lookups = this.#lookups;
     const cursor = this.#cursor;
     for (let steps = 0; steps < MAX_STEPS; steps++) {
@@ -155,8 +157,14 @@ class RunSource implements Source {
 
   #lookUp(key: Key): Entry | undefined {
     const lookups = this.#lookups;
-    const table = tableOf(this.#run, key);
-    if (table === undefined) return undefined;
+    const at = firstReaching(this.#run, key);
+    const table = this.#run[at];
+    if (table === undefined || key < table.smallest) {
+      // No table spans the key, so the run has nothing before its next table in the keys' order.
+      this.nextKey = lookups.reverse ? this.#run[at - 1]?.largest : table?.smallest;
+      this.#hasEnded = this.nextKey === undefined;
+      return undefined;
+    }
     const entry = inTable(table, lookups.tables, key);
     if (table.rangeTombstones.length > 0 || this.#lookupsMade++ < this.#delay) return entry;
     this.#lookupsMade = 0;

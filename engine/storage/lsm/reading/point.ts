@@ -183,7 +183,8 @@ function search(finder: Finder, { memtable, layers, version }: Stack, cf: Column
   if (finder.isSettled) return;
   const levels = version.levels[cf];
   for (let level = 0; level < levels.length; level++) {
-    if (level === 0) finder.tables(levels[level]!);
-    else finder.run(levels[level]!);
+    const run = levels[level]!;
+    if (level === 0) finder.tables(run);
+    else if (run.length > 0) finder.run(run);
   }
 }

@@ -86,7 +86,7 @@ export function findOlder(
     if (level === 0) {
       const found = inTables(run, tables, cf, key);
       if (found !== undefined) return found;
-    } else {
+    } else if (run.length > 0) {
       const table = tableOf(run, key);
       const found = table === undefined ? undefined : inTable(table, tables, key);
       if (found !== undefined) return found;

@@ -111,7 +111,7 @@ class StackView implements KvView {
     }
     version.levels[cf].forEach((run, level) => {
       if (level === 0) sources.addTables(run);
-      else sources.addRun(run);
+      else if (run.length > 0) sources.addRun(run);
     });
     return sources.inputs;
   }
