@@ -49,7 +49,9 @@ export class ReliedDefinitions {
     if (earlier !== undefined) return accepted(earlier, problemOf);
     const isUsable = cached !== undefined && problemOf(cached as StoredDefinition) === undefined;
     const definition = isUsable ? cached : await this.#load(layout, options);
-    const indexes = accepted(definition as StoredDefinition, problemOf);
+    const indexes = isUsable
+      ? cached.indexes!
+      : accepted(definition as StoredDefinition, problemOf);
     assert(this.maintainedIn(layout) === undefined, "a transaction's writes run one at a time");
     this.#written.set(layout.definitionKey, definition as StoredDefinition);
     this.#require(layout, definition, (current) =>
