@@ -140,9 +140,13 @@ export function judgeRecords(
 /** Keys that were meant to be deleted, or to expire by the safe point: GC may leave no record. */
 function deletedBy(authors: Authors, safePoint: bigint): ReadonlySet<Key> {
   const keys = new Set<Key>();
-  for (const { writes } of authors.values()) {
-    for (const [key, intent] of writes)
-      if (intent.type === "delete" || !unlessExpired(intent, safePoint)) keys.add(key);
+  const ofRanges = [...authors.values()].filter(({ deletedRange }) => deletedRange !== undefined);
+  for (const { writes, startTs } of authors.values()) {
+    const later = ofRanges.filter((one) => startTs < one.startTs && one.startTs <= safePoint);
+    for (const [key, intent] of writes) {
+      const isDeleted = intent.type === "delete" || later.some((one) => intentOf(one, key));
+      if (isDeleted || !unlessExpired(intent, safePoint)) keys.add(key);
+    }
   }
   return keys;
 }

@@ -85,6 +85,17 @@ test("only versions that no read above the safe point needs may be missing", () 
   assert.match(bare, /1 of client1 was acknowledged, but has no commit record/);
 });
 
+test("a prewrite with a range below the safe point excuses the earlier puts in it", () => {
+  const upTo = (end: string): Authors =>
+    authorsOf({
+      ...author(6n, acknowledged(7n), "a", "delete"),
+      deletedRange: { start: "a" as Key, end: end as Key },
+    });
+  assert.is(judgeRecords(upTo("c"), [], 7n), undefined);
+  assert.match(judgeRecords(upTo("b"), [], 7n) ?? "", /1 of client1 was acknowledged/);
+  assert.match(judgeRecords(upTo("c"), [], 5n) ?? "", /1 of client1 was acknowledged/);
+});
+
 test("a late rollback counts unless it stands where a commit may have been collected", () => {
   const left = [
     stored("a", record(8n, 5n), rollback(1n)),
