@@ -74,6 +74,19 @@ test("a count fetches no keys, and sees expiry, limits and the transaction's own
     }
   }));
 
+test("the batches of a clear with indexes grow, and each takes one phase", () =>
+  cluster.run(async (own, ports) => {
+    const { parcels } = releases();
+    await own.transaction((t) =>
+      Promise.all(ids(800).map((i) => parcels.insert(t, [i], { code: `c${i}`, depot: "d" }))),
+    );
+    const { client, seen } = observed(ports);
+    assert.is(await parcels.clear(client), 800);
+    assert.equal(sizesOf(seen.prewrites), ["keys 768", "keys 1536", "keys 96"]);
+    assert.ok(seen.prewrites.every(({ tryOnePc }) => tryOnePc));
+    for (const index of Object.values(parcels.indexes)) assert.is(await index.count(client), 0);
+  }));
+
 test("a serializable transaction conflicts with a write to the range that it has counted", () =>
   cluster.run(async (client) => {
     const { plain } = releases();

@@ -26,6 +26,8 @@ export interface Cursor {
   readonly end: Key;
   /** The number of pairs that the next batch asks for. */
   limit?: number;
+  /** Batches grow to this number of pairs. By default they stay at `BATCH_KEYS`. */
+  readonly maxLimit?: number;
 }
 
 export const BATCH_KEYS = 256;
@@ -113,10 +115,11 @@ export async function* inBatches<Given extends Reader, Result>(
   const step = stepOptions(options);
   const { end } = await run(options, (reader) => upToLastKey(reader, range, step));
   for (let hasCommitted = false; range.start < end;) {
-    const { limit = BATCH_KEYS } = range;
+    const { limit = BATCH_KEYS, maxLimit = BATCH_KEYS } = range;
     const retry = limit > 1 ? { ...options, attempts: 1 } : options;
     const done = await run(retry, async (reader) => {
-      const batch = await readBatch(reader, { ...range, end }, { ...step, limit });
+      const scan = { ...step, limit, pageSize: maxLimit };
+      const batch = await readBatch(reader, { ...range, end }, scan);
       const { pairs, isFull, entries } = withFewEntries(batch, indexes);
       return {
         result: await work(reader, pairs),
@@ -128,7 +131,7 @@ export async function* inBatches<Given extends Reader, Result>(
       if (!mayHalve || limit === 1 || !isClient(from))
         throw hasCommitted ? afterEffects(error) : error;
     });
-    range.limit = done ? Math.min(2 * limit, done.fitting) : Math.ceil(limit / 2);
+    range.limit = done ? Math.min(2 * limit, done.fitting, maxLimit) : Math.ceil(limit / 2);
     if (!done) continue;
     hasCommitted = true;
     range.start = done.next;
@@ -140,7 +143,7 @@ export async function* inBatches<Given extends Reader, Result>(
 function fittingLike(pairs: readonly Pair[], entries: number): number {
   const bytes = pairs.reduce((sum, { value }) => sum + value.length, 0);
   const share = Math.max(bytes / BATCH_BYTES, entries / BATCH_ENTRIES);
-  return share === 0 ? BATCH_KEYS : Math.min(BATCH_KEYS, Math.ceil(pairs.length / share));
+  return share === 0 ? Infinity : Math.ceil(pairs.length / share);
 }
 
 /** The first pairs of `batch`, and the number of their entries from `ofEach`. */

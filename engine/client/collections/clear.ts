@@ -11,12 +11,15 @@ import type { Pair } from "../bytes.ts";
 import { deleteByStores, passDeleted, type Transact } from "../txn/store-deletes.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
-import { COUNT_KEYS, inBatches, isClient, readBatch, stepOptions } from "./batches.ts";
+import { BATCH_KEYS, COUNT_KEYS, inBatches, isClient, readBatch, stepOptions } from "./batches.ts";
 import type { Layout } from "./layout.ts";
 import { ownRecords } from "./nesting.ts";
 import { newestSnapshot } from "./relied-definitions.ts";
 import { internalsOf } from "./targets.ts";
 import { writerOf } from "./writer.ts";
+
+/** The records and entries of one transaction. Its store serves nobody else while it checks them. */
+const TRANSACTION_KEYS = 4096;
 
 /** Returns the number of deleted records. A client uses several transactions. */
 export async function clearRecords(
@@ -37,9 +40,12 @@ export async function clearRecords(
     await writerOf(t).deleteAll(layout, records, step);
     return records.length;
   };
+  // A pessimistic batch stays small, because others wait for its locks.
+  const fitting = options.pessimistic === true ? 0 : TRANSACTION_KEYS / (1 + indexes.length);
+  const maxLimit = Math.max(BATCH_KEYS, Math.floor(fitting));
   const clear = async (): Promise<number> => {
     let deleted = 0;
-    for await (const count of inBatches(to, { ...range }, options, remove, indexes))
+    for await (const count of inBatches(to, { ...range, maxLimit }, options, remove, indexes))
       deleted += count;
     return deleted;
   };

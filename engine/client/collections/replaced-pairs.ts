@@ -29,6 +29,8 @@ const MAX_REMEMBERED_BYTES = 4 << 20;
 export class ReplacedPairs {
   /** What has been fetched for the running write, and for the others of its batch. */
   fetched: Fetched | undefined;
+  /** The records that a running `clear` has scanned. Only an optimistic write uses them. */
+  scanned: ReadonlyMap<Key, StoredPair> | undefined;
   readonly #t: Transaction;
   readonly #parts: TransactionInternals;
   readonly #isPessimistic: boolean;
@@ -61,7 +63,11 @@ export class ReplacedPairs {
     const { buffer, locks } = this.#parts;
     if (buffer.overrides(key)) return true;
     if (this.#isPessimistic) return locks.has(key) && !locks.lacksValue(key);
-    return this.#remembered.has(key) || this.fetched?.has(key) === true;
+    return (
+      this.scanned?.has(key) === true ||
+      this.#remembered.has(key) ||
+      this.fetched?.has(key) === true
+    );
   }
 
   /** Whether `read` would only `peek`. */
@@ -77,7 +83,8 @@ export class ReplacedPairs {
       return "value" in own
         ? { key, value: own.value.slice(), expiresAtMs: expiryOf(own) }
         : undefined;
-    if (!this.#isPessimistic) return this.#remembered.get(key) ?? this.fetched?.get(key);
+    if (!this.#isPessimistic)
+      return this.scanned?.get(key) ?? this.#remembered.get(key) ?? this.fetched?.get(key);
     const value = locks.lockedValue(key)?.slice();
     return value && { key, value, expiresAtMs: locks.lockedExpiry(key) };
   }

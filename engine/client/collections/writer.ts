@@ -141,11 +141,16 @@ export class Writer {
 
   /** Deletes records that the transaction has just read. The caller must have its turn. */
   async deleteAll(layout: Layout, records: readonly Pair[], options: ReadOptions): Promise<void> {
-    const writes = records.map((record): RecordWrite => {
-      this.replaced.remember(record.key, record);
-      return { type: "delete", layout, key: record.key, bytes: undefined, options };
+    const writes = records.map(({ key }): RecordWrite => {
+      return { type: "delete", layout, key, bytes: undefined, options };
     });
-    for (const [i, write] of writes.entries()) await this.#write(write, () => writes.slice(i + 1));
+    this.replaced.scanned = new Map(records.map((record) => [record.key, record]));
+    try {
+      for (const [i, write] of writes.entries())
+        await this.#write(write, () => writes.slice(i + 1));
+    } finally {
+      this.replaced.scanned = undefined;
+    }
   }
 
   /** Puts an entry of `record`, which expires with it. */
