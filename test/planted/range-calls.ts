@@ -52,4 +52,11 @@ export const RANGE_CALL_BUGS: readonly PlantedBug[] = [
     "if (newer !== undefined)",
     "if (newer !== undefined && keys.length === 0)",
   ),
+  bug(
+    "batch-misses-rollback",
+    "a prewrite of many keys skips the table that has its own rollback record",
+    "store/backup/changed-sources",
+    "newestTs >= ts",
+    "newestTs > ts",
+  ),
 ];

@@ -53,6 +53,7 @@ export const GROUPS: readonly Group[] = [
   unkept("The scenario `range-calls` makes these calls, but no failing seed is kept.", {
     IX15: ["client/range-calls", "a count fetches no keys"],
     "count-passes-locks": ["client/range-calls", "only the lock is stored"],
+    "batch-misses-rollback": ["store/blind-batches", "its own rollback"],
     "count-skips-lock": ["client/range-calls", "only the lock is stored"],
     "range-misses-commit": ["client/range-calls", "a write after the count of a chunk"],
   }),

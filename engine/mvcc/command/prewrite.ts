@@ -12,7 +12,9 @@ import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import { MAX_TIMESTAMP, Timestamp, ZERO_TIMESTAMP, maxTimestamp } from "../../base/timestamp.ts";
 import {
+  Assertion,
   type KeyError,
+  Op,
   type PrewriteRequest,
   PrewriteResponse,
 } from "../../protocol/gen/kvrpcpb.ts";
@@ -134,6 +136,18 @@ function prewritingOf(
     generation: 0,
   };
 }
+
+/**
+ * True if an optimistic prewrite has many keys, and only puts or deletes them. Its result depends
+ * on no stored value, and on no write record below its start ts.
+ */
+export const isBlindBatch = ({ forUpdateTs, mutations }: PrewriteRequest): boolean =>
+  mutations.length > MANY_MUTATIONS &&
+  forUpdateTs === 0n &&
+  mutations.every(
+    ({ op, assertion }) =>
+      (op === Op.Del || op === Op.Put || op === Op.ExpiringPut) && assertion === Assertion.None,
+  );
 
 /** True if there are many keys, and no write record lies between the smallest and the largest. */
 export function hasNoVersions(

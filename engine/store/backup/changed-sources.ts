@@ -1,4 +1,4 @@
-/** Chooses the sources that an incremental backup must read. */
+/** Chooses the sources of a read that concerns only some timestamps, as an incremental backup's. */
 import type { KeyRange } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { isExpiredAt } from "../../mvcc/expiry.ts";
@@ -19,6 +19,12 @@ export const changedSources = (
 /** Without the tables in which everything was committed after `ts`. */
 export const sourcesUpTo = (stack: Stack, range: KeyRange, ts: Timestamp): Stack =>
   writesOf(stack, range, ({ oldestTs }) => oldestTs <= ts);
+
+/** The locks, and the write records without the tables in which all are below `ts`. */
+export function sourcesFrom(stack: Stack, range: KeyRange, ts: Timestamp): Stack {
+  const { write } = writesOf(stack, range, ({ newestTs }) => newestTs >= ts).version.levels;
+  return { ...stack, version: versionOf({ lock: stack.version.levels.lock, write }) };
+}
 
 /** The write records of `range`. Tables with tombstones always stay, because they hide records. */
 function writesOf(

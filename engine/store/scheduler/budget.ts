@@ -12,6 +12,10 @@ import { type Running, runningOf } from "./state.ts";
 import { EMPTY_KEY } from "../../base/bytes.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { type Chunk, chunkOf } from "../../mvcc/calls.ts";
+import { Timestamp } from "../../base/timestamp.ts";
+import { isBlindBatch } from "../../mvcc/command/prewrite.ts";
+import { sourcesFrom } from "../backup/changed-sources.ts";
+import { isFlashback } from "./flashback.ts";
 import { chargeWork, suspendWrite } from "../reads/work.ts";
 
 /**
@@ -50,6 +54,24 @@ export function readForWrite<T extends object>(
     turn.applyResults.push({ ticket, error: regionNotFound(running.region) });
   }
   return undefined;
+}
+
+/** As `readForWrite`, for the evaluation of a write's keys. */
+export function readForEvaluation<T extends object>(
+  turn: SchedulerTurn,
+  running: Running,
+  replica: Replica,
+  read: (view: KvView) => T,
+): T | undefined {
+  const { call } = running;
+  // A prewrite scans only to save lookups, and may give that up.
+  const family = isFlashback(call) ? undefined : "write";
+  if (call.method !== "KvPrewrite" || !isBlindBatch(call.request))
+    return readForWrite(turn, running, replica, family, read);
+  const bounds = { start: replica.region.startKey, end: replica.region.endKey };
+  return readForWrite(turn, running, replica, family, read, (stack) =>
+    sourcesFrom(stack, bounds, Timestamp(call.request.startVersion)),
+  );
 }
 
 /** Finds the keys of the next chunk. A search that runs out of budget gives a chunk with fewer. */

@@ -8,17 +8,14 @@ import * as idMap from "../../base/id-map.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { safePointOf } from "../../base/keyspace.ts";
 import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
-import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { chunkOfDeleteRange, deleteRange } from "../../mvcc/command/delete-range.ts";
 import type { Chunk } from "../../mvcc/command/chunk.ts";
 import { rangeOf } from "../../mvcc/keys.ts";
 import type { DeleteRangeRequest } from "../../protocol/gen/kvrpcpb.ts";
 import { epochOf } from "../../region/descriptor.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
-import type { Stack } from "../../storage/lsm/types.ts";
-import { versionOf } from "../../storage/lsm/version.ts";
 import type { KvOperation } from "../../storage/types.ts";
-import { changedSources } from "../backup/changed-sources.ts";
+import { sourcesFrom } from "../backup/changed-sources.ts";
 import { suspendWrite } from "../reads/work.ts";
 import { readForWrite } from "./budget.ts";
 import { type LedRegion, restToDelete, withDeleted } from "./deleted-ranges.ts";
@@ -59,7 +56,8 @@ export function findDeletedChunk(
           replica,
           "write",
           (view) => chunkOfDeleteRange(view, request, rest, safePoint, earlier),
-          (stack) => unsettledSources(stack, range, safePoint),
+          // No record below the safe point is kept, but a rollback exactly at it is.
+          (stack) => sourcesFrom(stack, range, safePoint),
         );
   if (chunk === undefined) return undefined;
   if (isScanned(chunk)) {
@@ -82,14 +80,6 @@ export function findDeletedChunk(
 }
 
 const isScanned = ({ deletion }: Chunk): boolean => deletion?.stoppedAt === undefined;
-
-/** Leaves out the tables that have only records below `safePoint`, as none of theirs is kept. */
-function unsettledSources(stack: Stack, range: KeyRange, safePoint: Timestamp): Stack {
-  // A rollback exactly at the safe point is kept too.
-  const settledTs = safePoint === 0n ? safePoint : ((safePoint - 1n) as Timestamp);
-  const { write } = changedSources(stack, range, settledTs, ZERO_TIMESTAMP).version.levels;
-  return { ...stack, version: versionOf({ lock: stack.version.levels.lock, write }) };
-}
 
 const ledRegionOf = (replica: Replica): LedRegion => ({
   region: regionId(replica),

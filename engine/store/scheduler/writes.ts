@@ -63,7 +63,7 @@ import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { setRunning, type SchedulerTurn } from "./turn.ts";
 import { type Running, runningOf, withProgress } from "./state.ts";
 import { hasExclusiveWaiter, park, wakeWaiters } from "./lock-manager.ts";
-import { findChunk, readForWrite } from "./budget.ts";
+import { findChunk, readForEvaluation, readForWrite } from "./budget.ts";
 import { noteEmptied, searchRange } from "./range-prewrite.ts";
 import { confirm, end, endDeletion, endWith, free } from "./running.ts";
 import { submitBatches, submitStaged } from "./proposals.ts";
@@ -263,9 +263,7 @@ function evaluateChunk(
   const bounds = { start: replica.region.startKey, end: replica.region.endKey };
   const { maxTs } = turn.timestamps.concurrency;
   const isAwaited = (key: Key): boolean => hasExclusiveWaiter(turn, key);
-  // A prewrite scans only to save lookups, and may give that up.
-  const family = isFlashback(running.call) ? undefined : "write";
-  const evaluation = readForWrite(turn, running, replica, family, (view) =>
+  const evaluation = readForEvaluation(turn, running, replica, (view) =>
     evaluateWrite(view, running.call, chunk, { bounds, maxTs, isAwaited }),
   );
   if (evaluation === undefined) return;
