@@ -18,7 +18,7 @@ import { newestSnapshot } from "./relied-definitions.ts";
 import { internalsOf } from "./targets.ts";
 import { writerOf } from "./writer.ts";
 
-/** The records and entries of one transaction. Its store serves nobody else while it checks them. */
+/** The records and entries of one transaction. A store checks and applies them in one step. */
 const TRANSACTION_KEYS = 4096;
 
 /** Returns the number of deleted records. A client uses several transactions. */
