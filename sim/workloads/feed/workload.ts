@@ -1,7 +1,10 @@
 /** The change feed's workload: its clients, and what must hold once the faults have ended. */
+import { BUFFER_BYTES } from "../../../engine/client/feed/backlog-budget.ts";
+import { Watches } from "../../../engine/client/feed/watch.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
+import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import { feedViolated } from "../../checkers/feed.ts";
-import { seededDraws } from "../../base/decisions/decisions.ts";
+import { seededDraws, settle } from "../../base/decisions/decisions.ts";
 import { withPdListener } from "../../checkers/safe-points.ts";
 import { pollUntil } from "../../kernel/loop.ts";
 import { converge } from "../../liveness/phase.ts";
@@ -22,6 +25,7 @@ import { perRun } from "../../kernel/run-state.ts";
 type Params = Counts<"watchers" | "appenders">;
 
 const POLL_US = 100_000;
+const BUDGET = "watchBudgetBytes";
 
 const watchersOf = perRun((): Watcher[] => []);
 
@@ -31,6 +35,7 @@ function watchingClient({ world, node, name, index, workload }: ClientContext<Pa
   // A watch catches up by half of its buffer in each pass, so the buffer must grow with the load.
   const smallBufferBytes = workload.appenders ? 400_000 : 4000;
   const hasGrants = chance(seededDraws(world.decisions, `client/${name}/grants`), 400_000);
+  const budgetBytes = budgetOf(world, 2 * smallBufferBytes);
   const steps = new WatchSteps(world);
   const own = [false, true].map(
     (isQuiet) => new Watcher(world, name, steps, { hasGrants, isQuiet, smallBufferBytes }),
@@ -45,10 +50,17 @@ function watchingClient({ world, node, name, index, workload }: ClientContext<Pa
       asRelease(world, { ...ports, transport }, release),
       keyspace.name,
     );
-    await Promise.all(own.map((watcher) => watcher.run(library)));
+    const txn = new TxnClient(library.cluster, new Watches(library.cluster, budgetBytes));
+    await Promise.all(own.map((watcher) => watcher.run({ ...library, txn })));
   };
   // Convergence does not wait for it.
   return Object.assign(asyncClient(world, node, name, live), { isIdle: () => true });
+}
+
+/** The memory that the watches of a client share. A run never reaches the default. */
+function budgetOf({ decisions }: World, smallBytes: number): number {
+  const isSmall = chance(seededDraws(decisions, `knob/${BUDGET}`), 300_000);
+  return settle(decisions, BUDGET, isSmall ? smallBytes : BUFFER_BYTES, BUFFER_BYTES);
 }
 
 /** Rule 8: every watch reaches the present. */
