@@ -158,18 +158,32 @@ export class ImportedCollections {
 
   /**
    * Refuses a record that is not in its stored form. Follows `compare`. A file with the
-   * collection's definition comes from an export, in which old records may lack a version.
+   * collection's definition comes from an export, in which the records that were adopted from a
+   * subspace lack a version. Such a record is refused only if it would replace one with a version.
    */
   async refuseUnversioned(target: Target, pairs: readonly NumberedPair[]): Promise<void> {
     if (this.#collections.size === 0) return;
+    const exported = new Map<Key, { readonly prefix: Key; readonly line: number }>();
     for (const { key, line } of pairs.filter(({ value }) => lacksVersion(value))) {
       const prefix = possiblePrefixes(key).findLast((one) => this.#collections.has(one));
       const collection = prefix && this.#collections.get(prefix);
-      if (!collection || collection.inFile !== undefined || key >= collection.definitionKey)
-        continue;
-      collection.hasVersions ??= await hasVersions(target, prefix);
-      if (collection.hasVersions) throw meaningError(prefix, `line ${line}: `);
+      if (!collection || key >= collection.definitionKey) continue;
+      if (collection.inFile !== undefined) exported.set(key, { prefix, line });
+      else if ((collection.hasVersions ??= await hasVersions(target, prefix)))
+        throw meaningError(prefix, `line ${line}: `);
     }
+    if (!this.#overwrite || exported.size === 0) return;
+    const stored = await target.client.batchGet(
+      [...exported.keys()].map(keyToBytes),
+      target.options,
+    );
+    const replaced = stored.find(({ value }) => !lacksVersion(value));
+    if (replaced === undefined) return;
+    const { prefix, line } = exported.get(keyFromBytes(replaced.key))!;
+    const error = meaningError(prefix, `line ${line}: `);
+    error.message +=
+      " (if the file is an unedited export, import it into a new --data-dir, and export that with --collection)";
+    throw error;
   }
 
   indexesToBuild(after: "complete" | "stopped"): IndexesToBuild {
