@@ -42,6 +42,9 @@ const MODULE = saved(
   export const users = collection("users", {
     key: ["integer"], value: v.object({ id: v.number(), zip: v.string() }),
   });
+  export const coerced = collection("coerced", {
+    key: ["integer"], value: z.object({ big: z.coerce.bigint(), at: z.coerce.date() }),
+  });
   export const loose = collection("loose", { key: ["string"], value: codecs.msgpack() });`,
   "mjs",
 );
@@ -159,6 +162,14 @@ test("an export gives equal records back, with dates, bytes, big integers and ex
   await target.says(`import ${join(folder, "events.jsonl")}`, /^2 .*line 1: .*add --collection/);
 });
 
+test("a field that coerces has the type of its result", async () => {
+  const ctl = database();
+  const csv = saved(`id,big,at\n1,${2n ** 70n},2027-01-31`);
+  await ctl.says(`import ${csv} ${through("coerced")} --key-fields id`, /^0 imported 1 record/);
+  const value = { big: 2n ** 70n, at: new Date("2027-01-31") };
+  assert.equal(await entriesOf(ctl.path, "coerced"), [{ key: [1], value }]);
+});
+
 test("without a JSON Schema, the columns need --types", async () => {
   const ctl = database();
   const command = `import ${saved("id,zip\n1,0012")} ${through("users")} --key-fields id`;
@@ -176,6 +187,18 @@ test("without --collection, only the stored form of a record is imported", async
   await ctl.says(`import ${saved(HEAD)}`, /^2 .*add --collection/);
   await ctl.says(`import ${line("rutile/v1 ")}`, /imported 1 key; 1 index needs a build/);
   await ctl.says(`import ${saved(`${HEAD}\na,3,c3,1,`)} ${ITEMS}`, /^4 .*ctl migrate.*nothing was/);
+});
+
+test("a whole export cannot replace a record with one that lacks its version", async () => {
+  const [ctl, other] = [database(), database()];
+  await ctl(`import ${saved(`${HEAD}\na,1,c1,1,\na,2,c2,1,`)} ${ITEMS}`);
+  const whole = join(folder, "whole.jsonl");
+  await ctl(`export ${whole}`);
+  const edited = saved(readFileSync(whole, "utf8").replace("rutile/v1 ", ""));
+  await ctl.says(`import ${edited} --overwrite`, /^4 .*line 1: .*lacks the version.*nothing was/);
+  // The export of a collection that has adopted a record looks the same.
+  await other.says(`import ${edited}`, /^0 imported 5 keys/);
+  await other.says(`import ${edited} --overwrite`, /imported 5 keys/);
 });
 
 test.run();

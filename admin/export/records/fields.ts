@@ -2,6 +2,7 @@
 import { isSame } from "../../../runtime/client/typed/fields.ts";
 import {
   accepts,
+  gives,
   isSchema,
   type StandardSchema,
   validated,
@@ -13,7 +14,7 @@ import type { CellType } from "./cells.ts";
 
 /** JSON Schema has no name for these types, so a field's own schema is asked with a sample. */
 const SAMPLES: readonly (readonly [CellType, () => unknown])[] = [
-  ["date", () => new Date()],
+  ["date", () => new Date(1e12)],
   ["bigint", () => 1n],
   ["bytes", () => Uint8Array.of(1)],
 ];
@@ -80,7 +81,8 @@ export class SchemaFields {
     if (only !== undefined) return only;
     const [schema] = this.#schemasOf(name);
     if (schema === undefined || accepts(schema, "any text")) return undefined;
-    return SAMPLES.find(([, sample]) => accepts(schema, sample()))?.[0] ?? "by-schema";
+    // A schema that coerces also accepts samples of other types.
+    return SAMPLES.find(([, sample]) => gives(schema, sample(), sample()))?.[0] ?? "by-schema";
   }
 
   /** What an empty cell stands for: no field, else null, else an empty text if `isText`. */
