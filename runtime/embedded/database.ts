@@ -73,7 +73,7 @@ export interface Database {
   readonly close: () => Promise<void>;
 }
 
-const IN_MEMORY = ":memory:";
+export const IN_MEMORY = ":memory:";
 /** How long a close waits for calls. */
 const DRAIN_MS = 1000;
 const MIB = 2 ** 20;

@@ -28,7 +28,7 @@ import {
   timeGiven,
 } from "./backup-options.ts";
 import { runOf } from "./backup.ts";
-import { openDatabase, TOOL_OPTIONS } from "./database.ts";
+import { IN_MEMORY, openDatabase, TOOL_OPTIONS } from "./database.ts";
 import {
   entriesOf,
   hideDatabase,
@@ -98,6 +98,8 @@ export async function withTargetDatabase<T>(
   exists: boolean,
   fill: (cluster: Cluster) => Promise<T>,
 ): Promise<T> {
+  // An unset variable would put the folders into the working directory.
+  if (path === "") throw new ClientError("misuse", "the name of the directory is empty");
   if (!exists) return withNewDatabase(path, fill);
   if (!existsSync(join(path, STORE_DIRECTORY))) {
     const text = `${path} holds no embedded database: it has no folder ${STORE_DIRECTORY}/`;
@@ -109,6 +111,7 @@ export async function withTargetDatabase<T>(
 
 /** Whether `withTargetDatabase` can make a new database in `path`. */
 export function isVacant(path: string): boolean {
+  if (path === IN_MEMORY) return false;
   try {
     return otherEntry(entriesOf(path)) === undefined;
   } catch (error) {

@@ -13,7 +13,9 @@ import { EVERYWHERE } from "../../engine/base/range.ts";
 import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
 import { runOf } from "../../runtime/embedded/backup.ts";
 import { openDatabase } from "../../runtime/embedded/database.ts";
+import { isVacant } from "../../runtime/embedded/restore.ts";
 import { suite } from "../harness.ts";
+import { ctlWith } from "../runtime/ctl-command.ts";
 import { scratch } from "./databases.ts";
 
 const test = suite("embedded: imports by ingestion");
@@ -48,6 +50,12 @@ test("a new database appears with all keys, or not at all", () => {
   assert.is(stdout, "imported 3,000 keys; 1 key had expired\n");
   assert.ok(readdirSync(join(path, "store")).some((name) => name.startsWith("table-")));
   assert.is(ctl("export", "-", "--data-dir", path).stdout, `${LINES.join("\n")}\n`);
+});
+
+test("a name that is no directory creates no folder", async () => {
+  await ctlWith("--data-dir", "").says(`import ${fileOf(LINES)}`, /^2 .*directory is empty/);
+  assert.not.ok(isVacant(":memory:"));
+  assert.not.ok(existsSync("restoring"));
 });
 
 test("several uploads and regions together hold every pair", async () => {
