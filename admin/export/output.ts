@@ -5,6 +5,7 @@ import { pipeline } from "node:stream/promises";
 import { outputProblem } from "../../runtime/cli/command-line.ts";
 import { syncName } from "../../runtime/durable.ts";
 import { problemOf } from "../../runtime/problem.ts";
+import { canRedraw } from "../../runtime/progress-line.ts";
 import { counted, reportProgress } from "../backup/progress.ts";
 import { usage } from "../ctl/live/input.ts";
 import { STANDARD_STREAM } from "./reader.ts";
@@ -14,7 +15,7 @@ export interface Lines<T> {
   readonly noun: string;
   readonly pages: AsyncIterable<readonly T[]>;
   readonly lineOf: (item: T) => string;
-  /** The number of all items. Only an export that lasts asks for it. */
+  /** The number of all items. It costs a scan, so only a long export on a terminal asks for it. */
   readonly count?: ((signal: AbortSignal) => Promise<number>) | undefined;
 }
 
@@ -48,7 +49,7 @@ export async function writeLines<T>(
       (all) => (total = all),
       () => undefined,
     );
-  const timer = setTimeout(findTotal, COUNT_AFTER_MS);
+  const timer = canRedraw(process.stderr) ? setTimeout(findTotal, COUNT_AFTER_MS) : undefined;
   const stop = reportProgress(() => `exporting: ${counted(done, total, noun)}`);
   try {
     await (path === STANDARD_STREAM ? writeOutput(texts()) : writeNewFile(path, texts()));
