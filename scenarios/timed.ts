@@ -29,7 +29,7 @@ export const NEW_SCENARIOS: Readonly<Record<string, number>> = {
   collections: 24,
   "extreme-arguments": 20,
   "lost-timestamps": 20,
-  "load-splits": 28,
+  "load-splits": 34,
   "latent-damage": 18,
   admission: 18,
   "store-load": 16,
