@@ -34,7 +34,7 @@ export class RecordJson {
     return key.map((element) => {
       if (element instanceof Uint8Array) return Buffer.from(element).toString("base64");
       return typeof element === "bigint" || Math.abs(element as number) === Infinity
-        ? String(element as number)
+        ? String(element)
         : element;
     });
   }

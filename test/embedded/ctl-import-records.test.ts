@@ -78,9 +78,9 @@ test("the schema decides each cell's type, however a spreadsheet has saved the f
   const german = `shop;id;code;euros;note;\r\na;1;0012;3,50;"say ""é"",\nthen go";\r\n;;;;;\r\na;2;x;4;;`;
   const json = '{"shop":"a","id":1,"code":"0012","euros":3.5,"note":"say \\"é\\",\\nthen go"}';
   for (const file of [
-    `${saved(Buffer.from(`\ufeff${csv}`, "utf16le"))}`,
+    saved(Buffer.from(`\ufeff${csv}`, "utf16le")),
     `${saved(`\ufeff${german}`)} --types euros=decimal-comma`,
-    `${saved(`${json}\r\n\n{"id":2,"shop":"a","euros":4,"code":"x"}`, "jsonl")}`,
+    saved(`${json}\r\n\n{"id":2,"shop":"a","euros":4,"code":"x"}`, "jsonl"),
   ])
     await ctl.says(`import ${file} ${ITEMS}`, /^0 imported 0 records; 2 records already present/);
 });

@@ -322,7 +322,9 @@ test("rows within a region follow the prefixes of its keys, and are bounded", ()
   const tens = Array.from({ length: 9 }, (_, i) => `order/1${i + 1}`);
   assert.equal(bordersAmong(digits, 48), tens);
   assert.equal(bordersAmong(digits.map(encodeMemcomparable), 48).map(decodeBorder), tens);
-  const anyKeys = fc.uniqueArray(fc.string({ unit: fc.constantFrom(..."\0ab\xff"), size: "+1" }));
+  const anyKeys = fc.uniqueArray(
+    fc.string({ unit: fc.constantFrom("\0", "a", "b", "\xff"), size: "+1" }),
+  );
   fc.assert(
     fc.property(anyKeys, fc.boolean(), fc.nat(48), (texts, isRaw, most) => {
       const keys = texts

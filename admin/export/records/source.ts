@@ -94,7 +94,10 @@ export class Source {
       yield* blocks;
     }
     if (firstLine.includes("\0")) usage("the file is not UTF-8 text: save it as UTF-8");
-    if (!isJsonFile(this.#path, firstLine)) return yield* this.#ofCsv(all(), firstLine);
+    if (!isJsonFile(this.#path, firstLine)) {
+      yield* this.#ofCsv(all(), firstLine);
+      return;
+    }
     if (firstLine.startsWith("["))
       usage("the file is a JSON array: put one record on each line, as jq -c '.[]' does");
     if (this.#mapping.types.size > 0) usage("--types is for CSV, and the file has JSON Lines");

@@ -1,4 +1,5 @@
 /** Compares a stored collection with its declaration. It changes nothing. */
+import { unreachable } from "../../base/assert.ts";
 import { keyToBytes } from "../../base/bytes.ts";
 import type { Pair } from "../bytes.ts";
 import { ClientError } from "../errors.ts";
@@ -234,6 +235,8 @@ function decide({ layout, name, stored, isChanged }: Subject, options: MigrateOp
         ...plan("rebuild"),
         refused: `A declaration with the previous ${index}, or without it, cannot write records.`,
       };
+    default:
+      return unreachable(state);
   }
 }
 

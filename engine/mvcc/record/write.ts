@@ -147,7 +147,9 @@ export function isPlainPut(bytes: Uint8Array, start: number, end: number): boole
   return at === end || (bytes[at] === SHORT_VALUE && end === at + 2 + bytes[at + 1]!);
 }
 
-const [PUT, DELETE, SHORT_VALUE, OVERLAPPED, FENCE] = [..."PDvRF"].map((tag) => tag.charCodeAt(0));
+const [PUT, DELETE, SHORT_VALUE, OVERLAPPED, FENCE] = Array.from("PDvRF", (tag) =>
+  tag.charCodeAt(0),
+);
 
 /** Decodes a write record. Its short value is a view of `bytes`. */
 export function decodeWrite(bytes: Uint8Array): DecodedWrite {
