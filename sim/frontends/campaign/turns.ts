@@ -20,7 +20,7 @@ export type Yields = Readonly<Record<string, number>>;
 export type EarlyRuns = Readonly<Record<string, number>>;
 
 /** The fraction of the time for early runs after the first. More would starve the short runs. */
-const EARLY_FRACTION = 0.33;
+const EARLY_FRACTION = 0.35;
 /** What a first run is taken to last. */
 const FIRST_SECONDS = 2;
 
