@@ -117,7 +117,8 @@ function elementJson(cursor: Cursor): unknown {
     if (value instanceof Uint8Array) return { base64: Buffer.from(value).toString("base64") };
     if (typeof value === "bigint") return { bigint: String(value) };
     if (format !== FLOAT_FORMAT) return value;
-    return { float: Number.isFinite(value) ? value : String(value) };
+    const float = value as number;
+    return { float: Number.isFinite(float) ? float : String(float) };
   }
   return undefined;
 }

@@ -75,7 +75,10 @@ test("the summary says what the seeds have left out", async () => {
     const omissions = new Omissions();
     for (let seed = 1; seed <= 10; seed++) {
       const { call } = relayOf(
-        ({ target }) => void omissions.note(target, mixOf(seed, selected)),
+        ({ target }) => {
+          omissions.note(target, mixOf(seed, selected));
+          return undefined;
+        },
         client,
       );
       await call("RawGet", { key, context: { maxExecutionDurationMs: timeoutMs } });
