@@ -74,13 +74,10 @@ test("the summary says what the seeds have left out", async () => {
   const said = async (client: Sender, key: string, timeoutMs: number, selected = ABSORBED) => {
     const omissions = new Omissions();
     for (let seed = 1; seed <= 10; seed++) {
-      const { call } = relayOf(
-        ({ target }) => {
-          omissions.note(target, mixOf(seed, selected));
-          return undefined;
-        },
-        client,
-      );
+      const { call } = relayOf(({ target }) => {
+        omissions.note(target, mixOf(seed, selected));
+        return undefined;
+      }, client);
       await call("RawGet", { key, context: { maxExecutionDurationMs: timeoutMs } });
     }
     return omissions.describe().slice(1).join("\n");
