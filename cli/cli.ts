@@ -9,6 +9,7 @@ import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import {
   commandLine,
+  endIfAsked,
   endOnSignalAsProcessOne,
   endWithReader,
   statusOf,
@@ -51,6 +52,7 @@ suggestCommands(program);
 
 const status = await statusOf(program.parseAsync());
 if (status !== 0) process.exitCode = status;
+endIfAsked();
 
 function addSim(parent: Command): void {
   parent

@@ -87,11 +87,15 @@ export function endAfterCommand(): void {
   mustEnd = true;
 }
 
+/** Only the binary calls this, because a test's process runs many commands. */
+export function endIfAsked(): void {
+  if (mustEnd) process.stdout.write("", () => process.stderr.write("", () => process.exit()));
+}
+
 /** The exit status after `parsing`: 2 where the command line was wrong, else 0. */
 export async function statusOf(parsing: Promise<unknown>): Promise<number> {
   try {
     await parsing;
-    if (mustEnd) process.stdout.write("", () => process.stderr.write("", () => process.exit()));
     return 0;
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
