@@ -31,7 +31,7 @@ const program = commandLine("rutile")
 const completes = process.argv[2] === "ctl" && process.argv.includes("completion");
 
 /** Each adds its command. Only the named one is loaded, so a node never loads the tools. */
-const COMMANDS = new Map<string, () => Promise<(program: Command) => void>>([
+const COMMANDS = new Map<string, () => Promise<(program: Command) => void | Promise<void>>>([
   ["pd-server", async () => (await import("../runtime/cli/pd-server.js")).addPdServer],
   ["tikv-server", async () => (await import("../runtime/cli/tikv-server.js")).addTikvServer],
   ["playground", async () => (await import("../admin/cli/playground.js")).addPlayground],
@@ -39,7 +39,7 @@ const COMMANDS = new Map<string, () => Promise<(program: Command) => void>>([
   ["backup", async () => (await import("../admin/cli/backup.js")).addBackup],
   ["restore", async () => (await import("../admin/cli/backup.js")).addRestore],
   ["cert", async () => (await import("../admin/cli/cert.js")).addCert],
-  ["ctl", async () => (await import("../admin/cli/ctl.js")).addCtl],
+  ["ctl", () => Promise.resolve(addCtl)],
   ["sim", async () => (completes ? (await loadSim()).describeSim : addSim)],
 ]);
 
@@ -47,12 +47,20 @@ const COMMANDS = new Map<string, () => Promise<(program: Command) => void>>([
 const named = completes ? undefined : COMMANDS.get(process.argv[2] ?? "");
 const asksForVersion = ["-V", "--version"].includes(process.argv[2] ?? "");
 const needed = asksForVersion ? [] : named === undefined ? COMMANDS.values() : [named];
-for (const load of needed) (await load())(program);
+for (const load of needed) await (await load())(program);
 suggestCommands(program);
 
 const status = await statusOf(program.parseAsync());
 if (status !== 0) process.exitCode = status;
 endIfAsked();
+
+/** A command for data, such as `ctl get`, does not load the others, which would double its code. */
+async function addCtl(parent: Command): Promise<void> {
+  const ctl = (await import("../admin/cli/ctl-live.js")).addLiveCtl(parent);
+  const command = named && ctl.commands.find((one) => one.name() === process.argv[3]);
+  if (command === undefined || command.commands.length > 0)
+    (await import("../admin/cli/ctl.js")).addOtherCommands(ctl);
+}
 
 function addSim(parent: Command): void {
   parent

@@ -54,6 +54,7 @@ const STARTED = [
 const TOOLS = ["runtime/cli", "runtime/files/reader-child", "admin/cli/backup", "admin/cli/cert"];
 const CLIENT = [EXPORTS.client];
 const WORKER = ["runtime/jobs/store-worker"];
+const DATA_COMMANDS = ["admin/cli/ctl-live", "admin/backup/commands"];
 const LAUNCHER = ["runtime/cli/tikv-server"];
 const PLAYGROUND = ["admin/cli/playground"];
 const MEMBER = ["runtime/cli/pd-server"];
@@ -67,6 +68,7 @@ const GROUPS = [
   [LAUNCHER, CLIENT],
   [CLIENT],
   [LAUNCHER],
+  [DATA_COMMANDS],
   [PLAYGROUND],
   [MEMBER],
   [],

@@ -35,7 +35,6 @@ import { openParts } from "../../runtime/backup/parts.ts";
 import { logRequest, newMark, saveBackup, saveClusterFile } from "../../runtime/backup/save.ts";
 import { describeTimestamp, timeOf } from "../../runtime/backup/times.ts";
 import { NOTHING_WRITTEN, notInBackup, notRestored } from "../../runtime/backup/warnings.ts";
-import { withTargetDatabase } from "../../runtime/embedded/restore.ts";
 import { type HostOptions, withRun } from "./host.ts";
 import { directoryAt, type LocationFlags } from "./locations.ts";
 import { follow } from "./log.ts";
@@ -282,7 +281,8 @@ async function withTarget<T>(
     const connection = await reachCluster(connectionOf(flags));
     return withRun(connection, options, (run) => work(run, new PdAccess(run, connection)));
   }
-  return withTargetDatabase(dataDir, replace === true, (embedded) =>
+  const { withTargetDatabase } = await import("../../runtime/embedded/restore.ts");
+  return await withTargetDatabase(dataDir, replace === true, (embedded) =>
     withRun(connectionOf(flags), { ...options, embedded }, (run) => work(run, undefined)),
   );
 }

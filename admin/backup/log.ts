@@ -10,7 +10,7 @@ import { describeTimestamp, timeOf } from "../../runtime/backup/times.ts";
 import { clockWarnings } from "../../runtime/backup/warnings.ts";
 import { printableJson } from "../../runtime/printable.ts";
 import type { Address } from "../../runtime/network/address.ts";
-import { type LogReport, serveLogMetrics } from "./log-metrics.ts";
+import type { LogReport } from "./log-metrics.ts";
 import { formatSize, plural, warn } from "./progress.ts";
 
 export interface FollowFlags {
@@ -61,8 +61,12 @@ export async function follow(
     Math.max(flushIntervalMs, MIN_REPORT_INTERVAL_MS),
     MAX_REPORT_INTERVAL_MS,
   );
-  const stopMetrics =
-    flags.statusAddr && (await serveLogMetrics(flags.statusAddr, flushIntervalMs, current));
+  let stopMetrics: (() => void) | undefined;
+  if (flags.statusAddr !== undefined) {
+    // The library for metrics has a hundred files, which no other backup or restore needs.
+    const { serveLogMetrics } = await import("./log-metrics.ts");
+    stopMetrics = await serveLogMetrics(flags.statusAddr, flushIntervalMs, current);
+  }
   const scopes = watchScopes(run, request.directory, warn);
   const timer = setInterval(() => report(false), everyMs);
   try {

@@ -16,6 +16,7 @@ import { regions, stores } from "../ctl/live/topology.ts";
 import { encodingOption } from "./bytes.ts";
 import { addConnectionFlags } from "./connection.ts";
 import { runCommand } from "./failure.ts";
+import { refuseUsage } from "../../runtime/cli/serve.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
 import { watch } from "../ctl/live/watch.ts";
 import { put, remove } from "../ctl/live/writes.ts";
@@ -84,7 +85,28 @@ export const adderTo =
       .action((...values: unknown[]) => runCommand(() => action(...(values as never[]))));
   };
 
-export function addLiveCommands(ctl: Command): void {
+/** Adds `ctl` with the commands of this file, and returns it. */
+export function addLiveCtl(program: Command): Command {
+  const ctl = program
+    .command("ctl")
+    .description("operate a running cluster, or inspect a stopped node");
+  addConnectionFlags(ctl).hook("preAction", passOptions);
+  addLiveCommands(ctl);
+  return ctl;
+}
+
+/** Options before a command's name apply to it, unless it has them again. */
+function passOptions(ctl: Command, command: Command): void {
+  for (const [name, value] of Object.entries(ctl.opts())) {
+    if (ctl.getOptionValueSource(name) !== "cli") continue;
+    if (!command.options.some((option) => option.attributeName() === name)) {
+      refuseUsage(`--${name} does not apply to ctl ${command.name()}, which reads files`);
+    }
+    if (command.getOptionValueSource(name) !== "cli") command.setOptionValue(name, value);
+  }
+}
+
+function addLiveCommands(ctl: Command): void {
   const add = adderTo(ctl);
   add("get <key>", "print the value of a key", orThrough(get, "getRecord"), [
     COLLECTION,

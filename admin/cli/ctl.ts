@@ -13,8 +13,7 @@ import { escaped, keyToBytes } from "../../engine/base/bytes.ts";
 import { DirectoryReader } from "../../runtime/files/reader.ts";
 import { openUnused } from "../../runtime/files/unused-directory.ts";
 import { addCompletion } from "./completion.ts";
-import { addConnectionFlags } from "./connection.ts";
-import { addLiveCommands } from "./ctl-live.ts";
+import { addLiveCtl } from "./ctl-live.ts";
 import { addNodeCommands } from "./ctl-nodes.ts";
 import { addPermissionCommands } from "./ctl-permissions.ts";
 import { addSchedulingCommands } from "./ctl-scheduling.ts";
@@ -29,12 +28,10 @@ import { ProgressLine } from "../../runtime/progress-line.ts";
 
 const DAMAGED_STATUS = 1;
 
-export function addCtl(program: Command): void {
-  const ctl = program
-    .command("ctl")
-    .description("operate a running cluster, or inspect a stopped node");
-  addConnectionFlags(ctl).hook("preAction", passOptions);
-  addLiveCommands(ctl);
+export const addCtl = (program: Command): void => addOtherCommands(addLiveCtl(program));
+
+/** The commands that `addLiveCtl` leaves out. They import the code of whole nodes. */
+export function addOtherCommands(ctl: Command): void {
   addNodeCommands(ctl);
   addSchedulingCommands(ctl);
   addPermissionCommands(ctl);
@@ -65,17 +62,6 @@ export function addCtl(program: Command): void {
     .addOption(masterKeyOption())
     .action((file: string, options: DumpFlags) => dumpFile(file, options));
   addCompletion(ctl);
-}
-
-/** Options before a command's name apply to it, unless it has them again. */
-function passOptions(ctl: Command, command: Command): void {
-  for (const [name, value] of Object.entries(ctl.opts())) {
-    if (ctl.getOptionValueSource(name) !== "cli") continue;
-    if (!command.options.some((option) => option.attributeName() === name)) {
-      refuseUsage(`--${name} does not apply to ctl ${command.name()}, which reads files`);
-    }
-    if (command.getOptionValueSource(name) !== "cli") command.setOptionValue(name, value);
-  }
 }
 
 interface DirectoryFlags {

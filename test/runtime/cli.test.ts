@@ -154,27 +154,40 @@ test("commands that the simulator prints begin as the one that has started it", 
   assert.match(await printed({ RUTILE_COMMAND }), '"npm run planted -- sim C01 list" shows them');
 });
 
+/** The files and sources that a command has loaded, by their paths in the project. */
+async function loadedBy(status: number, ...args: string[]): Promise<readonly string[]> {
+  const paths: string[] = [];
+  await withDirectory(async (directory) => {
+    // The coverage file names every script that the process has loaded.
+    assert.is((await runIn({ NODE_V8_COVERAGE: directory }, ...args)).status, status);
+    const text = readFileSync(join(directory, readdirSync(directory)[0]!), "utf8");
+    const dist = new URL("../../", import.meta.url).href;
+    for (const { url } of (JSON.parse(text) as { result: { url: string }[] }).result) {
+      if (!url.startsWith(dist)) continue;
+      // A bundle names each of its sources in a comment.
+      const sources = readFileSync(new URL(url), "utf8").matchAll(/^\/\/ (\w+\/\S+\.ts)$/gm);
+      paths.push(url.slice(dist.length), ...Array.from(sources, ([, path]) => path!));
+    }
+  });
+  return paths;
+}
+
 test("a node loads neither the operator's tools nor the simulator", async () => {
-  const foldersLoadedBy = async (command: string): Promise<ReadonlySet<string>> => {
-    const folders = new Set<string>();
-    await withDirectory(async (directory) => {
-      // The coverage file names every script that the process has loaded.
-      assert.is((await runIn({ NODE_V8_COVERAGE: directory }, command, "--help")).status, 0);
-      const text = readFileSync(join(directory, readdirSync(directory)[0]!), "utf8");
-      const dist = new URL("../../", import.meta.url).href;
-      for (const { url } of (JSON.parse(text) as { result: { url: string }[] }).result) {
-        if (!url.startsWith(dist)) continue;
-        folders.add(url.slice(dist.length).split("/")[0]!);
-        // A bundle names each of its sources in a comment.
-        const sources = readFileSync(new URL(url), "utf8").matchAll(/^\/\/ (\w+)\/\S+\.ts$/gm);
-        for (const [, folder] of sources) folders.add(folder!);
-      }
-    });
-    return folders;
-  };
+  const foldersLoadedBy = async (command: string): Promise<ReadonlySet<string>> =>
+    new Set((await loadedBy(0, command, "--help")).map((path) => path.split("/")[0]!));
   for (const command of ["pd-server", "tikv-server"])
     assert.equal([...(await foldersLoadedBy(command))].sort(), ["cli", "engine", "runtime"]);
   assert.ok((await foldersLoadedBy("ctl")).has("admin"));
+});
+
+test("the commands for a cluster's data load no node", async () => {
+  const get = await loadedBy(0, "ctl", "get", "--help");
+  const backup = await loadedBy(1, "backup", "no-such-backup", "--verify-only");
+  assert.ok(get.includes("admin/ctl/live/data.ts") && backup.includes("admin/backup/commands.ts"));
+  const nodesIn = (paths: readonly string[]): readonly string[] =>
+    ["engine/store/open.ts", "engine/placement/index.ts"].filter((path) => paths.includes(path));
+  assert.equal(nodesIn([...get, ...backup]), []);
+  assert.is(nodesIn(await loadedBy(0, "ctl", "recover-pd", "--help")).length, 2);
 });
 
 test.run();
