@@ -103,9 +103,9 @@ function given(bytes: Uint8Array): Uint8Array {
 
 /** A key and its value, as reads give them. */
 export interface KeyValue {
-  /** As it was given, never encoded. */
+  /** The bytes of the key. */
   readonly key: Bytes;
-  /** Empty where only keys were asked for. */
+  /** Empty in a scan with `keysOnly`. */
   readonly value: Bytes;
   /** Set if the value was written with `expireInMs`: when it expires, in Unix milliseconds. */
   readonly expiresAtMs?: number;

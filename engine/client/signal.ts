@@ -1,6 +1,6 @@
 /** How a caller cancels an operation. */
 
-/** As much of an `AbortSignal` as is needed. */
+/** The part of an `AbortSignal` that the client uses. */
 export interface Signal {
   readonly aborted: boolean;
   readonly reason?: unknown;

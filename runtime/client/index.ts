@@ -125,9 +125,9 @@ export interface ConnectOptions {
   /** Counts what the client does. */
   readonly metrics?: ClientMetrics | undefined;
   /**
-   * Encrypts all connections, to stores too. Endpoints with `https://` say so as well, and then the
-   * system's certificates are trusted where none are given here. A function is called at once and
-   * for each new connection, so it can return a renewed certificate.
+   * Encrypts all connections, also those to stores. Endpoints with `https://` turn TLS on too.
+   * Without `ca`, the system's authorities are trusted. A function is called at once and for each
+   * new connection, so it can return a renewed certificate.
    */
   readonly tls?: TlsOptions | (() => TlsOptions) | undefined;
 }

@@ -36,9 +36,9 @@ export async function open(
 }
 
 /**
- * Makes a database in `directory`, which must be missing or empty, from the snapshot of a backup,
- * or with `at` from its log. `open` refuses the directory until it is complete. Rejects with a
- * `ClientError`.
+ * Makes a database from a backup, in `directory`, which must be missing or empty. If the backup has
+ * a log, it goes to the end of that, unless `at` names another time. `open` refuses the directory
+ * until it is complete. Rejects with a `ClientError`.
  */
 export async function restore(
   backup: string | URL,

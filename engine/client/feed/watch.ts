@@ -63,7 +63,7 @@ export interface WatchEvent {
 
 /** What a transaction did to one key. */
 export interface Change {
-  /** As it was given, never encoded. */
+  /** The bytes of the key. */
   readonly key: Bytes;
   /** Undefined if the key was deleted. */
   readonly value: Bytes | undefined;

@@ -10,11 +10,11 @@ export interface Change {
   readonly expected: { readonly value: Uint8Array | undefined } | undefined;
 }
 
-/** What became of a compare-and-swap. */
+/** The result of a compare-and-swap. */
 export interface Swap {
   /** Whether the new value is there now. */
   readonly swapped: boolean;
-  /** What was there before; undefined where nothing was. */
+  /** The value before the call, or undefined if the key did not exist. */
   readonly previous: Uint8Array | undefined;
 }
 

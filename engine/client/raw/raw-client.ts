@@ -51,7 +51,9 @@ export interface RawScanOptions extends RawOptions, RangeOptions {}
 
 export type { Swap };
 
-/** Keys as they are, without transactions: do not use one key both ways. Made by `connectRaw`. */
+/**
+ * Raw keys, which have no transactions, and which transactions do not see. Made by `connectRaw`.
+ */
 export class RawClient {
   readonly #cluster: Cluster;
   #lastTaskId = 0;
@@ -64,7 +66,7 @@ export class RawClient {
     cluster.ports.instrument?.(this);
   }
 
-  /** The value, or undefined where there is none. */
+  /** The value, or undefined if there is none. */
   get(key: BytesLike, options: RawOptions = {}): Promise<Bytes | undefined> {
     return this.#cluster.trace("get", key, async () => {
       const at = keyOf(key);
@@ -77,7 +79,7 @@ export class RawClient {
     }) as Promise<Bytes | undefined>;
   }
 
-  /** The pairs that there are of these keys, in no particular order. */
+  /** The pairs of those keys that exist, in no particular order. */
   batchGet(keys: readonly BytesLike[], options: RawOptions = {}): Promise<readonly KeyValue[]> {
     return this.#cluster.trace("batchGet", undefined, async () => {
       const found: KeyValue[] = [];
@@ -105,8 +107,8 @@ export class RawClient {
   }
 
   /**
-   * Puts the value, whatever was there. Repeated until time runs out: one that ends in `timeout`
-   * may have happened, or may happen until this client's next write of the key is acknowledged.
+   * Writes the value, and retries until time runs out. After a `timeout` it may have taken effect,
+   * or may still do so until this client's next write of the key is acknowledged.
    */
   put(key: BytesLike, value: BytesLike, options: RawPutOptions = {}): Promise<void> {
     return this.#cluster.trace("put", key, async () => {
@@ -134,7 +136,7 @@ export class RawClient {
     });
   }
 
-  /** Removes the key; one that is not there is no error. As `put` it is repeated. */
+  /** Deletes the key, with the retries of `put`. A key that does not exist is no error. */
   delete(key: BytesLike, options: RawOptions = {}): Promise<void> {
     return this.#cluster.trace("delete", key, async () => {
       refuseIgnored("delete", options, RAW_RULES);
@@ -167,8 +169,8 @@ export class RawClient {
   }
 
   /**
-   * Puts `value` where `expected` is now; undefined expects that there is nothing. Ends
-   * `undetermined` where the answer was lost.
+   * Writes `value` if the key has the value `expected`, or does not exist and `expected` is
+   * undefined. Fails with `undetermined` if the answer is lost.
    */
   compareAndSwap(
     key: BytesLike,
@@ -187,7 +189,7 @@ export class RawClient {
     });
   }
 
-  /** Seconds that the key has left, 0 for no end; undefined where there is no such key. */
+  /** The seconds until the key expires, 0 if it never does, or undefined if it does not exist. */
   ttl(key: BytesLike, options: RawOptions = {}): Promise<number | undefined> {
     return this.#cluster.trace("ttl", key, async () => {
       const at = keyOf(key);
@@ -201,8 +203,8 @@ export class RawClient {
   }
 
   /**
-   * Live pairs of a range, a page at a time: `for await (const { key, value } of raw.scan(…))`.
-   * Each page is linearizable, the whole is not one instant.
+   * The pairs of a range: `for await (const { key, value } of raw.scan(…))`. Each page is
+   * linearizable, but the scan as a whole is no snapshot.
    */
   scan(options: RawScanOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
     // By this id, an overloaded store prefers the later pages of a scan to new scans.

@@ -134,7 +134,7 @@ export class Snapshot {
     return snapshot;
   }
 
-  /** The value, or undefined where there is none. */
+  /** The value, or undefined if there is none. */
   get(key: BytesLike, options: ReadOptions = {}): Promise<Bytes | undefined> {
     return this.#cluster.trace(
       "get",
@@ -150,7 +150,7 @@ export class Snapshot {
     );
   }
 
-  /** The pairs that there are of these keys, in no particular order. */
+  /** The pairs of those keys that exist, in no particular order. */
   batchGet(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<readonly KeyValue[]> {
     return batchGetThrough(this.#cluster, keys, (all) => this.getKeys(this.backoff(options), all));
   }

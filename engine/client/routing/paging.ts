@@ -10,7 +10,7 @@ import { ClientError } from "../errors.ts";
 import type { OptionRules } from "../options.ts";
 import { ReplySizer } from "./reply-size.ts";
 
-/** What a scan goes through, and how. */
+/** The range of a scan, its order and its limits. */
 export interface RangeOptions {
   /** Only keys that begin with it; `start` and `end` narrow the range further. Not undefined. */
   readonly prefix?: BytesLike;
@@ -23,13 +23,13 @@ export interface RangeOptions {
    * ones in a reverse scan. Undefined for the first page.
    */
   readonly after?: BytesLike | undefined;
-  /** Most pairs that are given; without it all. */
+  /** The most pairs that the scan returns. By default it has no limit. */
   readonly limit?: number | undefined;
   /** Scans from `end` down to `start`. */
   readonly reverse?: boolean | undefined;
   /** Values are empty then. */
   readonly keysOnly?: boolean | undefined;
-  /** Most pairs of one request, 256 by default; pages of large values have fewer. */
+  /** The most pairs that one request fetches: 256 by default, and fewer if values are large. */
   readonly pageSize?: number | undefined;
 }
 

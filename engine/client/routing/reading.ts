@@ -14,8 +14,8 @@ export interface ReplicaOptions {
    */
   readonly replicaRead?: "leader" | "follower" | "any" | undefined;
   /**
-   * Replicas answer from what they have, without asking the leader, if they know that nothing at or
-   * below the snapshot's timestamp can change any more. Of use for timestamps some time past.
+   * Lets a replica answer without asking its leader, if it knows that nothing at or below the
+   * snapshot's timestamp can change any more. By default that needs a timestamp about 20 s old.
    */
   readonly staleRead?: boolean | undefined;
   /**

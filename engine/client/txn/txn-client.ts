@@ -84,7 +84,7 @@ export class TxnClient {
     );
   }
 
-  /** A timestamp greater than every one that was given before it was asked for. */
+  /** A new timestamp, which is greater than all that the cluster had issued before this call. */
   timestamp(options: ReadOptions = {}): Promise<Timestamp> {
     return this.#cluster.trace("timestamp", undefined, () => this.#timestamp(options));
   }

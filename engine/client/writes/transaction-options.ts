@@ -27,14 +27,15 @@ export interface TransactionOptions {
    */
   readonly lockTtlMs?: number | undefined;
   /**
-   * With `serializable`, the default, all reads are of the instant at which the transaction began.
-   * Its commit fails with `conflict` if another transaction has changed a key that it has read or
+   * With `serializable`, the default, all reads see the data at the transaction's beginning. Its
+   * commit fails with `conflict` if another transaction has changed a key that it has read or
    * written, or any key of a range that it has scanned.
    *
    * `snapshot` reads in the same way, but only the written keys can conflict, which allows write
-   * skew. With `read_committed` each read (a scan is one) is of the instant at which it is made, so
-   * that two may differ. Only a pessimistic transaction may write what others have changed since it
-   * began, and except with `read_committed` only if it has not read that.
+   * skew. With `read_committed`, each read or scan sees the data at its own time.
+   *
+   * A pessimistic transaction may write a key that has changed since its beginning, unless it has
+   * read that key without a lock. With `read_committed` it may do so even then.
    */
   readonly isolation?: Isolation | undefined;
   /** Its share of a busy store. Default: that of the connection. */

@@ -29,8 +29,9 @@ import type {
 } from "./types.ts";
 
 /**
- * As a subspace, with indexes: `collection("users", { key: ["integer"], value: User, indexes: {
- * byEmail: { key: ["string"], of: (user) => [user.email], unique: true } } })`.
+ * Declares typed records under `prefix`, and their indexes: `collection("users", { key:
+ * ["integer"], value: User, indexes: { byEmail: { key: ["string"], of: (user) => [user.email],
+ * unique: true } } })`.
  */
 export function collection<
   const Types extends KeyTypes,

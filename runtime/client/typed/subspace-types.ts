@@ -12,8 +12,8 @@ export interface SubspaceOptions {
   /** An integer from 1, which is stored with each value. */
   readonly version?: number | undefined;
   /**
-   * For each version, the function that converts a value of the one before. That for 0 gets only
-   * the values that may be inputs of the schema, as release 0.5.0 stored them.
+   * For each version, the function that converts a value of the one before. That for 0 is needed
+   * only if a read asks for it (docs/reference/schemas.md, "Stored inputs").
    */
   readonly migrations?: Readonly<Record<number, (old: any) => unknown>> | undefined;
 }

@@ -73,8 +73,8 @@ export const TRANSACTION_SETTINGS = {
     kind: "flag",
     default: true,
     meaning: [
-      "whether replicas serve [stale reads](../build/client.md#replica-and-stale-reads) without",
-      "asking their leader",
+      "whether replicas serve [stale reads](../build/connections.md#replica-and-stale-reads)",
+      "without asking their leader",
     ],
   },
   "resolved-ts.advance-ts-interval": {

@@ -7,22 +7,22 @@ import type { Choice, Choices } from "../random.ts";
 
 export interface Schedule {
   /**
-   * Names of decisions that are drawn by the seed, or beginnings of names up to a slash: `clock`
-   * stands for all clocks, `*` for everything.
+   * The decisions that the seed makes, each as its name or the part of it before a slash. `clock`
+   * stands for all clocks, and `*` for everything.
    */
   readonly drawn: readonly string[];
   /** Settings of the cluster, by name (`knobs.ts`), and `network`: how links behave. */
   readonly settings?: Readonly<Record<string, Setting>> | undefined;
   readonly strikes: readonly PlannedFaultEvent[];
-  /** What clients do whose operations are not drawn: these, and nothing else. */
+  /** The only operations of those clients whose operations are not in `drawn`. */
   readonly operations: readonly PlannedOperation[];
-  /** What becomes of single messages, drawn or not. */
+  /** The delays, losses and duplications of single messages. They override those of the seed. */
   readonly fates: readonly PlannedDelivery[];
   /** When faults and clients end, where that is earlier than the scenario says. */
   readonly safetyUs?: number | undefined;
   /**
-   * Servers hand messages on without encoding them: faster, but then every message counts the same
-   * on a narrow link, which makes it another run.
+   * Servers pass messages without encoding them. That is faster, but gives another run, because all
+   * messages then have the same size on a slow link.
    */
   readonly byReference?: true | undefined;
 }

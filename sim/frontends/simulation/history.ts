@@ -30,8 +30,8 @@ export interface History<V extends Held = string> {
     act: () => Promise<boolean>,
   ): Promise<boolean>;
   /**
-   * Throws where no order explains every answer, with the operations that contradict each other.
-   * Every key must have held nothing at first.
+   * Throws if the history is not linearizable, and names the operations that contradict each other.
+   * It assumes that no key had a value at the start.
    */
   check(): void;
 }

@@ -49,10 +49,7 @@ export interface SimulationOptions {
    * cause does not count. Default: 600,000.
    */
   readonly limitMs?: number | undefined;
-  /**
-   * Faults one by one, as an earlier run has had them, instead of those that the seed draws: from
-   * the `schedule` of a `SimulationError`.
-   */
+  /** The `schedule` of a `SimulationError`. Its faults replace those that the seed would draw. */
   readonly schedule?: Schedule | undefined;
 }
 

@@ -27,7 +27,7 @@ import { endpointsOf, memberAt } from "../../kernel/endpoints.ts";
 export interface SimulatedProcess {
   /** `process 1`, `process 2`, …: its name in the log of the run. */
   readonly name: string;
-  /** Without a keyspace, raw and transactional keys share one space, as with TiKV. */
+  /** A raw client. It does not see the keys of `txn`. */
   readonly raw: RawClient;
   readonly txn: TxnClient;
   /** New clients for one of the keyspaces that the option `keyspace` names. */
@@ -41,7 +41,7 @@ export interface SimulatedProcess {
   readonly monotonicMs: () => number;
   /**
    * Sleeps in virtual time. It counts against `limitMs`. While all processes sleep for 20 s or
-   * more, most of that time is skipped. Takes unusual numbers as `setTimeout` does.
+   * more, most of that time is skipped. It treats a negative or invalid `ms` as `setTimeout` does.
    */
   readonly sleep: (ms: number) => Promise<void>;
   /** Uniform in [0, 1), from the seed and the process's name alone. */
@@ -49,8 +49,8 @@ export interface SimulatedProcess {
   /** An integer in [0, count), by `random`. */
   readonly below: (count: number) => number;
   /**
-   * Has the region of the transactional key `key` split there, so that keys on its two sides are in
-   * different regions. Rejects with a `ClientError` where that fails.
+   * Splits a region at the transactional key `key`, so that the keys on its two sides are in
+   * different regions. Rejects with a `ClientError` if that fails.
    */
   readonly split: (key: BytesLike) => Promise<void>;
   /**

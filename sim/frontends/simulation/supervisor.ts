@@ -10,13 +10,13 @@ import type { Observer } from "../../../engine/client/ports.ts";
 
 export interface ProcessOptions {
   /**
-   * Whether `body` is run anew, with new clients, each time that the process has crashed or was
-   * killed. What it keeps outside of itself survives, which no real memory does.
+   * Runs `body` again, with new clients, each time that the process has crashed or was killed.
+   * Variables outside `body` survive the crash, although a real process would lose them.
    */
   readonly restart?: boolean | undefined;
 }
 
-/** A process that was started: what its body comes to, and a way to end it. */
+/** The result of a process's `body`, and a way to end the process. */
 export interface RunningProcess<T> extends Promise<T> {
   /** Ends it at once, whatever it is about to do, as `kill -9` does. */
   readonly kill: () => void;
