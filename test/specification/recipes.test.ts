@@ -254,6 +254,29 @@ test("a worker finishes equal jobs, and gives up a failing one after its tries",
     { seed: 1, faults: [], settings: "usual", ambient: "simulate" },
   ).then(() => undefined));
 
+test("a counter is compacted while others keep adding to it", () =>
+  simulate(
+    async ({ txn: client }) => {
+      const { add, compact, counts } = load("counter")(client);
+      let isAdding = true;
+      let added = 0;
+      await add("visits", 1);
+      const adders = [1, 2, 3].map(async () => {
+        for (;;) {
+          await add("visits", 1);
+          added += 1;
+          if (!isAdding) break;
+        }
+      });
+      await compact("visits").finally(() => (isAdding = false));
+      await Promise.all(adders);
+      const total = (await all<any>(counts.scan(client))).reduce((sum, one) => sum + one.value, 0);
+      assert.is(total, added + 1);
+      assert.ok(added < 30, `the compaction kept conflicting, for as long as ${added} adds took`);
+    },
+    { seed: 1, faults: [], stores: 1, members: 1, settings: "usual", ambient: "simulate" },
+  ).then(() => undefined));
+
 test("a session is renewed only when its expiry is near", () =>
   simulate(
     async ({ txn: client }) => {
