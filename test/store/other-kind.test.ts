@@ -54,7 +54,7 @@ test("a raw key that looks like a version stays raw, also under UnsafeDestroyRan
   assert.equal([rawKeysOf(store), destroy()], [[], ""]);
 });
 
-test("on a slow disk with a cold cache, each kind can delete its own range", () => {
+function mixedStore(): RunningCluster {
   const store = new RunningCluster(1);
   for (let i = 0n; i < 60n; i++) {
     const key = `${i % 2n === 0n ? "a" : "order"}/${i}`;
@@ -62,11 +62,18 @@ test("on a slow disk with a cold cache, each kind can delete its own range", () 
     store.send(commitCall(store.context(), key, 10n + 2n * i, 11n + 2n * i));
     store.put([`cache/${i}`], LONG);
   }
-  const range = (prefix: string) => ({
-    context: store.context(),
-    startKey: Key(`${prefix}/`),
-    endKey: Key(`${prefix}0`),
-  });
+  return store;
+}
+
+const rangeIn = (store: RunningCluster, prefix: string) => ({
+  context: store.context(),
+  startKey: Key(`${prefix}/`),
+  endKey: Key(`${prefix}0`),
+});
+
+test("on a slow disk with a cold cache, each kind can delete its own range", () => {
+  const store = mixedStore();
+  const range = (prefix: string) => rangeIn(store, prefix);
   const calls: TikvCall[] = [
     { method: "UnsafeDestroyRange", request: kv.UnsafeDestroyRangeRequest.make(range("order")) },
     { method: "RawDeleteRange", request: kv.RawDeleteRangeRequest.make(range("cache")) },
@@ -81,6 +88,23 @@ test("on a slow disk with a cold cache, each kind can delete its own range", () 
       ({ error, regionError } = send());
     assert.equal([call.method, error, regionError], [call.method, "", undefined]);
   }
+});
+
+test("a range deletion keeps its blocks while others in its region succeed", () => {
+  const store = mixedStore();
+  const deleteRaw = (prefix: string): kv.RawDeleteRangeResponse => {
+    const request = kv.RawDeleteRangeRequest.make(rangeIn(store, prefix));
+    return store.send({ method: "RawDeleteRange", request }).response as kv.RawDeleteRangeResponse;
+  };
+  store.slowDown(store.nodes[0]!, 4096);
+  let response = deleteRaw("cache");
+  assert.ok(response.regionError?.readIndexNotReady, "the first attempt lacks a block");
+  // The Rust client repeats a call ten times.
+  for (let i = 0; i < 10 && response.regionError !== undefined; i++) {
+    assert.is(deleteRaw("z").regionError, undefined);
+    response = deleteRaw("cache");
+  }
+  assert.equal([response.error, response.regionError], ["", undefined]);
 });
 
 test.run();

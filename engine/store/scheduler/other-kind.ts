@@ -5,7 +5,8 @@
  * The leader checks a write in the step that proposes it, against its data and against the entries
  * that it has not applied yet. Whatever it proposes later is applied later, and so is safe.
  */
-import { inRange, type Key, keyAfter } from "../../base/bytes.ts";
+import { inRange, type Key, keyAfter, keyToBytes } from "../../base/bytes.ts";
+import { crc32 } from "../../base/checksum.ts";
 import { nextIndex, type Ticket } from "../../base/ids.ts";
 import { decodeMemcomparable } from "../../base/memcomparable.ts";
 import { isRecordKey } from "../../mvcc/keys.ts";
@@ -47,7 +48,7 @@ export function objectionToRaw(
 ): Objection | undefined {
   if (!commands.some(mayMeetRecords) || !sharesFamilies(turn.regionConfig.raw)) return undefined;
   const doubtful = commands.filter(mayMeetRecords);
-  const read = readFor(turn, replica, (tables) => {
+  const read = readFor(turn, replica, doubtful, (tables) => {
     const view = stackView(turn.data.current(), tables);
     return doubtful.find((command) => meetsRecords(view, command));
   });
@@ -94,7 +95,7 @@ export function objectionToDeletion(
   };
   const read =
     write === undefined
-      ? readFor(turn, replica, holdsRaw)
+      ? readFor(turn, replica, [range], holdsRaw)
       : tryRead(turn, "write", write, holdsRaw, false, "request", false);
   if (read.type !== "value") return undecided(replica);
   if (read.value) return HAS_RAW_DATA;
@@ -124,12 +125,22 @@ export function refusalOfDeletion(
 /** All of TiKV's clients repeat a call after this error, and soon. */
 const undecided = ({ region }: Replica): RegionError => readIndexNotReady(region.id, CHECKING);
 
-/** The waiter is the region's, so it keeps the blocks that it has requested for the next call. */
-const readFor = <T>(
+/**
+ * The waiter is named after the changes, so the call's repetition finds the blocks that it has
+ * requested. A waiter of the whole region would lose them whenever another call's check succeeds.
+ */
+function readFor<T>(
   turn: SchedulerTurn,
   replica: Replica,
+  changes: readonly (RawCommand | KvOperation)[],
   read: (tables: ReadView) => T,
-): ReadResult<T> => tryRead(turn, "other_kind", regionId(replica), read, false, "request", false);
+): ReadResult<T> {
+  const names = changes.map(
+    (one) => `${one.cf} ${one.type === "delete_range" ? `${one.start} ${one.end}` : one.key}`,
+  );
+  const name = keyToBytes(`${regionId(replica)} ${names.join()}` as Key);
+  return tryRead(turn, "other_kind", crc32(name), read, false, "request", false);
+}
 
 const mayMeetRecords = (command: RawCommand): boolean =>
   command.type === "delete_range" ||
