@@ -6,6 +6,7 @@ import { ReadSet } from "../../engine/client/commit/read-set.ts";
 import type { Ports } from "../../engine/client/ports.ts";
 import type { RetryOptions } from "../../engine/client/txn/retries.ts";
 import type { Transaction } from "../../engine/client/txn/transaction.ts";
+import { codecs, collection } from "../../runtime/client/index.ts";
 import { open } from "../../runtime/embedded/index.ts";
 import { suite } from "../harness.ts";
 import { SimulatedCluster } from "./simulated.ts";
@@ -155,6 +156,42 @@ test("an update of more keys than the record holds conflicts only on the keys th
   await updateBeside("1101")
     .then(() => fails(updateBeside("guard"), "conflict"))
     .finally(close);
+});
+
+test("a scan of an index depends only on the rows that its loop has received", async () => {
+  const { client, close } = await open(":memory:");
+  type Job = { readonly rank: number; readonly note?: string };
+  const jobs = collection("jobs", {
+    key: ["integer"],
+    value: codecs.json<Job>(),
+    indexes: { byRank: { key: ["integer"], of: (job) => [job.rank] } },
+  });
+  /** Takes `count` of the jobs 10, 20 and 30, while another transaction writes the job `id`. */
+  async function outcome(count: number, reverse: boolean, id: number): Promise<unknown> {
+    await jobs.clear(client);
+    for (const rank of [10, 20, 30]) await jobs.put(client, [rank], { rank });
+    const t = await client.begin();
+    let taken = 0;
+    for await (const _ of jobs.indexes.byRank.scan(t, { reverse, pageSize: 2 }))
+      if (++taken === count) break;
+    await jobs.put(client, [id], { rank: id, note: "new" });
+    await t.put("result", "");
+    return t.commit().then(
+      () => "committed",
+      (error: { readonly reason: string }) => error.reason,
+    );
+  }
+  try {
+    for (const reverse of [false, true])
+      for (const count of [1, 3, Infinity])
+        for (const distance of [5, 10, 15, 20, 30, 35]) {
+          const id = reverse ? 40 - distance : distance;
+          const expected = distance <= 10 * count ? "conflict" : "committed";
+          assert.is(await outcome(count, reverse, id), expected, `${count} rows, job ${id}`);
+        }
+  } finally {
+    await close();
+  }
 });
 
 test.run();

@@ -21,14 +21,14 @@ export const SERIALIZABLE_BUGS: readonly PlantedBug[] = [
     "T41",
     "a serializable transaction does not validate the keys that it read",
     "txn/transaction",
-    "    this.#serializable?.addKey(key);\n",
+    "    unlessAhead(options, this.#serializable)?.addKey(key);\n",
     "",
   ),
   bug(
     "T42",
     "a serializable transaction does not validate the ranges that it scanned",
     "txn/transaction",
-    "ask, this.#serializable?.addRange);",
+    "ask, observe);",
     "ask);",
   ),
   bug(

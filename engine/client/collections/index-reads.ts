@@ -7,10 +7,13 @@ import type { TxnClient } from "../txn/txn-client.ts";
 import { BATCH_KEYS, rangeAfter, type Reader } from "./batches.ts";
 import { FetchSize } from "./fetch-size.ts";
 import type { IndexLayout } from "./layout.ts";
+import { receivedRowsOf } from "./received-rows.ts";
 import { type View, viewOf } from "./view.ts";
 
 /** A record that an index lists. */
 export interface Row<Value = unknown> {
+  /** The key of the entry that lists it. */
+  readonly entry: Key;
   readonly key: Key;
   readonly value: Value;
   /** 0 for never. */
@@ -36,25 +39,30 @@ export async function getByIndex<Value>(
   return row as Row<Value> | undefined;
 }
 
-/** Yields the records of a range of entries, in batches of a few MiB. */
+/** Yields the records of a range of entries, in batches of a few MiB. Each is for one loop. */
 export async function* scanIndex<Value>(
   from: Reader | TxnClient,
   index: IndexLayout<Value>,
   range: KeyRange,
   options: Options = {},
-): AsyncGenerator<readonly Row<Value>[], void, undefined> {
+): AsyncGenerator<Iterable<Row<Value>>, void, undefined> {
   const { reverse, pageSize = BATCH_KEYS } = options;
-  const view = await viewOf(from, { index, range }, options);
+  const view = await viewOf(from, { index, range, readsAhead: true }, options);
   const size = new FetchSize(view.cluster, index.collection);
+  const received = receivedRowsOf(view, range, reverse === true);
   for (let rest = range, left = options.limit ?? Infinity; left > 0;) {
     const limit = Math.min(left, pageSize);
     const { pairs, isFull } = await view.readBatch(rest, { reverse, limit });
     for (const part of partsOf(pairs, size)) {
-      const rows = await rowsOf(view, part, size);
+      const reading = rowsOf(view, part, size) as Promise<Row<Value>[]>;
+      const rows = await (received?.unlessFailed(part, reading) ?? reading);
       left -= rows.length;
-      yield rows as Row<Value>[];
+      yield received?.rows(part, rows) ?? rows;
     }
-    if (!isFull) return;
+    if (!isFull) {
+      received?.addWholeRange();
+      return;
+    }
     rest = rangeAfter(rest, pairs.at(-1)!.key, reverse);
   }
 }
@@ -109,13 +117,14 @@ async function rowsOf(
     if (record === undefined) continue;
     view.own?.writer.replaced.remember(key, record);
     const value = index.collection.codec.decode(key, record.value);
-    if (view.hasEntry(key, entries[i]!.key, () => index.entriesOfStored(key, value))) {
-      rows.push({ key, value, expiresAtMs: record.expiresAtMs });
+    const entry = entries[i]!.key;
+    if (view.hasEntry(key, entry, () => index.entriesOfStored(key, value))) {
+      rows.push({ entry, key, value, expiresAtMs: record.expiresAtMs });
       continue;
     }
     // The index's function also fails for a key of other types, whose entry may be right.
     index.collection.codec.checkKey(key);
-    await view.suspect({ record: key, entry: entries[i]!.key });
+    await view.suspect({ record: key, entry });
   }
   return rows;
 }

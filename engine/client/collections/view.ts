@@ -38,6 +38,8 @@ export interface Query {
   readonly index: IndexLayout;
   readonly range: KeyRange;
   readonly isLookup?: true;
+  /** Set if the program may not take all that the call reads (`received-rows.ts`). */
+  readonly readsAhead?: true;
 }
 
 /** Throws `refused` unless the index can answer `query` at the timestamp of `from`. */
@@ -94,7 +96,8 @@ export class View {
     this.#reader = reader;
     this.#timestamp = timestamp;
     this.#options = options;
-    this.#inView = own ? { ...options, ...inView({ timestamp, writes: own.writes }) } : options;
+    const view = own && { timestamp, writes: own.writes, readsAhead: query.readsAhead === true };
+    this.#inView = view ? { ...options, ...inView(view) } : options;
   }
 
   /** A cached definition can allow the read, but never refuses it. */

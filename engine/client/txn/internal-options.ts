@@ -3,6 +3,7 @@
  * so that a simulation records its reads. The symbols are the same in all copies of the package.
  */
 import type { Timestamp } from "../../base/timestamp.ts";
+import { isObject } from "../arguments.ts";
 import type { Buffer } from "../writes/buffer.ts";
 
 const EXPIRES_AT: unique symbol = Symbol.for("rutile.expiresAtMs");
@@ -14,6 +15,8 @@ export interface TransactionView {
   readonly timestamp: Timestamp;
   /** A copy of the transaction's buffer. */
   readonly writes: Buffer;
+  /** The caller reads ahead, and itself tells a serializable transaction what the program gets. */
+  readonly readsAhead: boolean;
 }
 
 /** Gives a put an exact time of expiry, or with 0 none. It overrides `expireInMs`. */
@@ -25,3 +28,7 @@ export const exactExpiryIn = (options: object): number | undefined =>
 export const inView = (view: TransactionView): object => ({ [VIEW]: view });
 export const viewIn = (options: object): TransactionView | undefined =>
   Reflect.get(options, VIEW) as TransactionView | undefined;
+
+/** `reads`, unless the call with these options must not be added to them. */
+export const unlessAhead = <Reads>(options: unknown, reads: Reads): Reads | undefined =>
+  isObject(options) && viewIn(options)?.readsAhead === true ? undefined : reads;

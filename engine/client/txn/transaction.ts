@@ -16,7 +16,7 @@ import { refuseIgnored } from "../delete-options.ts";
 import { ClientError } from "../errors.ts";
 import { correctExpiry, expiring } from "./expiry.ts";
 import type { Footprint } from "./footprint.ts";
-import { viewIn } from "./internal-options.ts";
+import { unlessAhead, viewIn } from "./internal-options.ts";
 import type { TransactionInternals } from "./internals.ts";
 import { Heartbeat } from "../writes/heartbeat.ts";
 import { lockAll } from "./lock-keys.ts";
@@ -213,7 +213,8 @@ export class Transaction {
       this.#reads?.addRange(coveredBy(request, merged.next), writes);
       return merged;
     };
-    return scan(this.#cluster, SCAN_RULES, options, ask, this.#serializable?.addRange);
+    const observe = unlessAhead(options, this.#serializable)?.addRange;
+    return scan(this.#cluster, SCAN_RULES, options, ask, observe);
   }
 
   /** Writes when it commits. A pessimistic one locks now: `deadlock`, `timeout`, `conflict`. */
@@ -297,14 +298,14 @@ export class Transaction {
     const backoff = this.#backoff(options);
     const { found, rest } = (viewIn(options)?.writes ?? this.#buffer).lookUp(keys);
     const snapshot = this.#isFixed ? this.#snapshot : await this.#snapshotNow(backoff, options);
-    for (const key of rest) this.#noteRead(key);
+    for (const key of rest) this.#noteRead(key, options);
     const read = await snapshot.getKeys(backoff, rest, withTs);
     return found.size === 0 ? read : new Map([...found, ...read]);
   }
 
-  #noteRead(key: Key): void {
+  #noteRead(key: Key, options?: ReadOptions): void {
     this.#reads?.addKey(key);
-    this.#serializable?.addKey(key);
+    unlessAhead(options, this.#serializable)?.addKey(key);
   }
 
   #writeOf(type: "put" | "insert", value: BytesLike): Write {

@@ -74,7 +74,7 @@ export class OwnCollection {
     const range = rangeOf(entryPrefix(this.name, index), undefined);
     const ids: string[] = [];
     for await (const rows of scanIndex(this.#user.txn, layout.indexes.get(index)!, range, TIMEOUT))
-      ids.push(...rows.map(({ key }) => idOf(this.name, key)));
+      ids.push(...Array.from(rows, ({ key }) => idOf(this.name, key)));
     return ids;
   }
 

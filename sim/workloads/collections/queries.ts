@@ -123,7 +123,7 @@ function indexRead(
       limit,
       pageSize,
     }))
-      texts.push(...rows.map(textOf));
+      texts.push(...Array.from(rows, textOf));
     return texts;
   };
   const pages = async (reader: Reader): Promise<Answer> => {
