@@ -3,7 +3,7 @@
  * other records have would be migrated again, and so change its meaning. Only the application has
  * the functions of the indexes, so a plain write bypasses them.
  */
-import { hasPrefix, type Key, keyToBytes } from "../../engine/base/bytes.ts";
+import { hasPrefix, type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
 import { tupleText } from "../../engine/base/tuple-text.ts";
 import { definitionKeyOf } from "../../engine/client/collections/layout.ts";
@@ -30,12 +30,17 @@ const SAMPLED_RECORDS = 16;
 export const lacksVersion = (value: Uint8Array): boolean => versionOf(value) === 0;
 
 /** The versions of the first and the last records, in ascending order. 0 stands for none. */
-export async function sampledVersions({ client, options }: Target, prefix: Key): Promise<number[]> {
+export async function sampledVersions(
+  { client, options }: Target,
+  prefix: Key,
+  counts: (key: Key) => boolean = () => true,
+): Promise<number[]> {
   const range = { start: keyToBytes(prefix), end: keyToBytes(definitionKeyOf(prefix)) };
   const versions = new Set<number>();
   for (const reverse of [false, true]) {
     const sample = { ...options, ...range, reverse, limit: SAMPLED_RECORDS };
-    for await (const { value } of client.scan(sample)) versions.add(versionOf(value));
+    for await (const { key, value } of client.scan(sample))
+      if (counts(keyFromBytes(key))) versions.add(versionOf(value));
   }
   return [...versions].sort((a, b) => a - b);
 }
@@ -72,11 +77,31 @@ export async function guardWrite(
   const version = old === undefined ? 0 : versionOf(old);
   if (owner !== undefined && (version > 0 || (await seesVersions(target, owner.prefix, key))))
     throw meaningError(owner.prefix);
-  if (version > 0)
-    refuse(
-      `the stored value has version ${version}, so programs would take one without a version for an old one and migrate it: begin the value with "${headerOf(version)}", or for a collection ${USE_OPTION}`,
-    );
+  if (version > 0) refuseUnversioned("the stored value has", version);
+  const ofSiblings =
+    old === undefined && owner === undefined ? await siblingsVersion(target, key) : 0;
+  if (ofSiblings > 0) refuseUnversioned("the values beside this key have", ofSiblings);
 }
+
+/**
+ * Nothing stored says where the prefix of a subspace ends. So only the keys that differ from `key`
+ * in nothing but their last element count as those of its subspace.
+ */
+async function siblingsVersion(target: Target, key: Key): Promise<number> {
+  const parentOf = (one: Key): Key | undefined => {
+    const prefixes = possiblePrefixes(one);
+    return prefixes.at(-1) === one ? prefixes.at(-2) : undefined;
+  };
+  const parent = parentOf(key);
+  if (parent === undefined) return 0;
+  const isSibling = (other: Key): boolean => parentOf(other) === parent;
+  return (await sampledVersions(target, parent, isSibling).catch(unlessDenied))?.at(-1) ?? 0;
+}
+
+const refuseUnversioned = (holder: string, version: number): never =>
+  refuse(
+    `${holder} version ${version}, so programs would take one without a version for an old one and migrate it: begin the value with "${headerOf(version)}", or for a collection ${USE_OPTION}`,
+  );
 
 /** Throws if the range has only a part of a collection with an index. Then a bound lies in that. */
 export async function guardRange(target: Target, range: KeyRange): Promise<void> {

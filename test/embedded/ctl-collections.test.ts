@@ -120,6 +120,8 @@ test("a plain write that would bypass an index or change a meaning is refused", 
     await collection("plain", types).put(client, [1], 1);
     await collection("texts", { ...types, value: codecs.text }).put(client, [1], "a");
     await subspace("space", { ...types, version: 1 }).put(client, [1], 1);
+    await subspace(["app", "a"], { ...types, version: 1 }).put(client, [1], 1);
+    await subspace("space", types).put(client, [9], 1);
   });
   const refused = [
     'put ["items","a",1] {}',
@@ -129,9 +131,12 @@ test("a plain write that would bypass an index or change a meaning is refused", 
     'delete --start ["items","b"]',
     'put ["plain",2] 1',
     'put ["space",1] 1',
+    'put ["space",2] 1',
   ];
   for (const line of refused) await ctl.says(`${line} --encoding tuple`, /^4 .*--collection/);
   const accepted = ['put ["plain",2] rutile/v1\\x201', 'delete ["plain",1]', 'put ["texts",2] b'];
+  // A record from before the version, and the first keys of other subspaces.
+  accepted.push('put ["space",9] 2', 'put ["app","b",1] 1', 'put ["app","c"] 1');
   for (const line of accepted) await ctl.says(`${line} --encoding tuple`, /^0 OK/);
   await ctl.says("delete --prefix=", /^2 .*--prefix is empty/);
   await ctl.says('delete --prefix ["items"] --encoding tuple', /^0 deleted 13 keys/);
