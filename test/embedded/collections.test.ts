@@ -1,5 +1,6 @@
 /** Collections in embedded databases, whose only client revokes its leases instead of waiting. */
 import { createRequire } from "node:module";
+import { mock } from "node:test";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { INTERNALS } from "../../engine/client/reads/internals.ts";
@@ -68,6 +69,15 @@ test("a wrapper of a transaction, snapshot or client is refused, and nothing is 
       await t.commit();
     }
     assert.equal(await idsOf(client.scan() as never), []);
+  }));
+
+test("a client whose mocked method has been restored is no wrapper", () =>
+  using(":memory:", async ({ client }) => {
+    const { parcels } = releases();
+    const spy = mock.method(client, "put");
+    await failure(parcels.count(client), "misuse", /method put has been replaced: restore it/);
+    spy.mock.restore();
+    assert.is(await parcels.count(client), 0);
   }));
 
 test("the internal interface names a release that is not older than the package", () => {

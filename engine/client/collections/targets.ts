@@ -18,8 +18,8 @@ const DATA_METHODS = [
   "lockKeys",
 ];
 
-const WRAPPED =
-  "a wrapper or proxy: pass the object that Rutile has given you. To convert values, as for encryption, give the collection a codec";
+const USE_CODEC = "To convert values, as for encryption, give the collection a codec";
+const WRAPPED = `a wrapper or proxy: pass the object that Rutile has given you. ${USE_CODEC}`;
 const OTHER_RELEASE =
   "a wrapper, or an object of another release of Rutile: pass the object that Rutile has given you, and import the client and `collection` from one release";
 
@@ -37,9 +37,18 @@ export function internalsOf(target: object): ReaderInternals<never> {
   }
   // A simulation replaces the methods, to record their calls.
   if (internals.cluster.ports.instrument !== undefined) return internals;
-  for (const name of DATA_METHODS) if (Object.hasOwn(target, name)) throw refusal(WRAPPED);
+  for (const name of DATA_METHODS)
+    if (Object.hasOwn(target, name) && isReplaced(target, name))
+      throw refusal(`${replaced(name)} ${USE_CODEC}`);
   return internals;
 }
+
+/** The mocks of `node:test` restore a method as an own property. */
+const isReplaced = (target: object, name: string): boolean =>
+  Reflect.get(target, name) !== Reflect.get(Object.getPrototypeOf(target) as object, name);
+
+const replaced = (name: string): string =>
+  `a wrapper, because its method ${name} has been replaced: restore it, and in a test spy on the collection instead.`;
 
 const refusal = (what: string): ClientError =>
   new ClientError("misuse", `the first argument of a collection's call is ${what}`);
