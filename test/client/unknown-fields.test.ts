@@ -163,6 +163,29 @@ test("a put that must first read the old value keeps its place among a transacti
     await t.commit();
   }));
 
+test("a read sees an earlier put that must first read the old value, and no later one", () =>
+  withClient(async (client) => {
+    const [older, newer] = releases(person, KINDS["subspace"]);
+    const reads: ((t: object) => Promise<unknown>)[] = [
+      (t) => older.get(t, [1]),
+      async (t) => (await older.batchGet(t, [[1], [1]]))[0],
+      async (t) => (await older.page(t, { limit: 1 })).entries[0].value,
+    ];
+    for (const read of reads) {
+      await newer.put(client, [1], ada);
+      await older.get(client, [1]);
+      const [, seen] = await client.transaction((t) =>
+        Promise.all([
+          older.put(t, [1], { name: "Eve" }),
+          read(t),
+          older.put(t, [1], { name: "Joy" }),
+        ]),
+      );
+      deepStrictEqual(seen, { name: "Eve" });
+      deepStrictEqual(await newer.get(client, [1]), { ...ada, name: "Joy" });
+    }
+  }));
+
 test("a put keeps the fields that its transaction has just written as plain bytes", () =>
   withClient(async (client) => {
     const [older, newer] = releases(person, KINDS["subspace"]);

@@ -1,9 +1,10 @@
 /**
  * A subspace's put that carries unknown fields over needs the value that it replaces. If it must
- * read that first, the transaction's later writes of the key wait for it, and so keep their order.
+ * read that first, the transaction's later calls for the key wait for it, and so keep their order.
  */
 import { type Key, keyFromBytes } from "../../../engine/base/bytes.ts";
 import { stepOptions } from "../../../engine/client/collections/batches.ts";
+import type { ReadObserver } from "../../../engine/client/collections/read-observer.ts";
 import { internalsOf } from "../../../engine/client/collections/targets.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { TransactionInternals } from "../../../engine/client/txn/internals.ts";
@@ -73,13 +74,37 @@ export function inOrder(to: Target, key: Uint8Array, write: () => Promise<void>)
   return writesAtOnce(state, packed) ? write() : queued(state, packed, write);
 }
 
+/**
+ * For the reads of a subspace. Undefined unless a write is running that would otherwise have been
+ * buffered at once. The writes of a pessimistic transaction or a wrapper never are.
+ */
+export function observerOf(from: object): ReadObserver | undefined {
+  const state = states.get(from);
+  if (state === undefined || state.running.size === 0 || !buffersAtOnce(state)) return undefined;
+  const { running } = state;
+  return {
+    remember: () => undefined,
+    async inTurn({ keys = [...running.keys()] }, start) {
+      const awaited = keys.filter((key) => running.has(key));
+      if (awaited.length === 0) return await start();
+      const read = Promise.allSettled(awaited.map((key) => running.get(key)!)).then(start);
+      const ended = Promise.allSettled([read]).then(() => undefined);
+      await Promise.all(awaited.map((key) => queued(state, key, () => ended)));
+      return await read;
+    },
+  };
+}
+
 /** For a `clear`, which must see their keys. */
 export const runningWrites = (t: Transaction): readonly Promise<void>[] => [
   ...(states.get(t)?.running.values() ?? []),
 ];
 
-const writesAtOnce = ({ internals, running }: State, key: Key): boolean =>
-  internals !== undefined && internals.options.pessimistic !== true && !running.has(key);
+const buffersAtOnce = ({ internals }: State): boolean =>
+  internals !== undefined && internals.options.pessimistic !== true;
+
+const writesAtOnce = (state: State, key: Key): boolean =>
+  buffersAtOnce(state) && !state.running.has(key);
 
 function queued({ running }: State, key: Key, write: () => Promise<void>): Promise<void> {
   const last = (running.get(key)?.then(write, write) ?? write()).finally(() => {

@@ -17,7 +17,7 @@ import type { Side } from "./codec-call.ts";
 import { outsideIndexes, refuseCollectionsAmong } from "./collection-guard.ts";
 import type { Codec } from "./codecs.ts";
 import { migrationsOf } from "./migrations.ts";
-import { inOrder, replace, runningWrites } from "./replacing.ts";
+import { inOrder, observerOf, replace, runningWrites } from "./replacing.ts";
 import type { StandardSchema } from "./schema.ts";
 import { checked, refuseUnknownFields } from "./subspace-mistakes.ts";
 import { rangeOptionsOf } from "./subspace-range.ts";
@@ -74,7 +74,7 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
   readonly #values: SubspaceValues<Value, Input>;
 
   constructor(format: TupleFormat, values: SubspaceValues<Value, Input>) {
-    super(format, values);
+    super(format, values, observerOf);
     this.#format = format;
     this.#values = values;
   }
