@@ -19,7 +19,8 @@ import { agree, ascending, isExpired, Model, show } from "./model.ts";
 const NEVER = 1n << 64n;
 /** A value lives as long as was asked, within this. */
 const EXPIRY_PRECISION_MS = 1000;
-const DELETE_RANGE_KEYS = 256;
+/** The most that one transaction of `deleteRange` takes, when the stores delete the keys. */
+const DELETE_RANGE_KEYS = 2048;
 
 /** The first problem. `hasTrueClocks` is false if the clocks of PD were made wrong. */
 export function judge(

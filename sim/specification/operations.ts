@@ -18,7 +18,7 @@ import { WRITE_SKEW } from "./skews.ts";
 import { getForUpdate, type Open, type RetryOptions, transaction, write } from "./transactions.ts";
 import { watch } from "./watches.ts";
 
-/** One more than a transaction of `deleteRange` takes. */
+/** One more than a transaction of `deleteRange` takes if the client lists the keys. */
 const MANY_KEYS = 257;
 /** More than a transaction has attempts, each of which locks one more key. */
 const BUSY_KEYS = 24;
