@@ -131,6 +131,8 @@ export const RELEASE_ONLY: readonly string[] = [
   "cluster/upgrade-others",
   "cluster/zones",
   "systems/uses",
+  // `upgrade/directories` opens a cluster and an embedded database of every release.
+  "upgrade/directories-others",
   // Several processes on an embedded database. `cluster/embedded-starts` runs in CI.
   "cluster/embedded-takeovers",
   "embedded/shared",
