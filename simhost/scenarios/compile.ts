@@ -1,7 +1,7 @@
 /** Validates a scenario definition and turns it into a scenario that the simulator runs. */
 import { WORKLOAD } from "../../scenarios/common.ts";
 import { isRecord } from "../../sim/base/plain-data.ts";
-import type { BuiltInWorkload, ScenarioDefinition } from "../../sim/frontends/custom/definition.ts";
+import type { BuiltInWorkload } from "../../sim/frontends/custom/definition.ts";
 import { type Program, ProgramDriver } from "../../sim/frontends/custom/driver.ts";
 import {
   type Fields,
@@ -37,17 +37,6 @@ const FIELDS = [
   "invariants",
   "plugins",
 ];
-
-/**
- * Checks a scenario and returns it, to be the default export of a file for `rutile sim`. Throws a
- * `TypeError` that names the first wrong field.
- */
-export function defineScenario<State = undefined>(
-  definition: ScenarioDefinition<State>,
-): ScenarioDefinition<State> {
-  compileScenario(definition);
-  return definition;
-}
 
 export function compileScenario(definition: unknown): Scenario {
   const fields = readObject("", definition, FIELDS);

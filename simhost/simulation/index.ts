@@ -1,7 +1,7 @@
 /**
  * `rutile/sim`: a user's own code against a simulated cluster. See docs/simulate/testing.md.
  */
-export { defineScenario } from "../scenarios/compile.ts";
+export { defineScenario } from "../scenarios/define.ts";
 export type {
   CustomWorkload,
   Duration,

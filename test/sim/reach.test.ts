@@ -10,7 +10,8 @@ import { type Schedule, WHOLE } from "../../sim/base/decisions/schedule.ts";
 import type { HeldWindow } from "../../sim/faults/held-windows.ts";
 import { runSeed } from "../../sim/run.ts";
 import { missedWindows } from "../../sim/checkers/search/window-coverage.ts";
-import { DEFAULTS, scenarioOf } from "../../sim/frontends/simulation/options.ts";
+import { DEFAULTS } from "../../sim/frontends/simulation/options.ts";
+import { scenarioOf } from "../../sim/frontends/simulation/scenario.ts";
 import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
 import { suite } from "../harness.ts";
 

@@ -1,4 +1,4 @@
-/** What a user's code is given, and how the world advances while that code runs. */
+/** How the world advances while a user's code runs. */
 import type { Observer } from "../../../engine/client/ports.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
 import { convergenceGoal } from "../../checkers/convergence.ts";
@@ -12,12 +12,12 @@ import type { Scenario } from "../../runs/scenario.ts";
 import { callFaults } from "./calls/call-faults.ts";
 import { reachedIn } from "./calls/outcomes.ts";
 import { hasTimerWork, runWithFewTicks, skipToNextEvent } from "./calls/suspension.ts";
-import { type Held, type History, historyOf } from "./history.ts";
+import type { Simulation } from "./first-process.ts";
+import { historyOf } from "./history.ts";
 import { nextWakeUs, skipIdleTime } from "./idle-time.ts";
 import { type CompleteOptions, RECOVERY_MS } from "./options.ts";
-import type { SimulatedProcess } from "./process.ts";
 import { testsOnlyProgram } from "./single-store.ts";
-import { type ProcessOptions, type RunningProcess, Supervisor } from "./supervisor.ts";
+import { Supervisor } from "./supervisor.ts";
 
 /** The interval between checks whether the code has ended. */
 export const STEP_US = 10_000;
@@ -27,42 +27,6 @@ const SHORT_STEP_US = 3000;
 
 /** Timed faults rest when a program has waited so long for a fault at a call. */
 const STALLED_US = 3_000_000;
-
-/** The first process of a user's program, and what it may do to the world around it. */
-export interface Simulation extends SimulatedProcess {
-  readonly process: StartProcess;
-  /**
-   * Ends all faults and waits until the cluster has recovered from them. Then every store is up,
-   * every region has a leader, and replicas differ only by writes in progress. In `setup`, which
-   * has no faults yet, it only waits.
-   */
-  readonly heal: () => Promise<void>;
-  /** Starts a history of the operations on one of your services, so that it can be checked. */
-  readonly history: <V extends Held = string>() => History<V>;
-  /** Adds a line to the log that a failure report shows. */
-  readonly note: (text: string) => void;
-  /**
-   * Names a condition that should hold at least once in some run of the test. `Coverage` reports
-   * those that never did. Without `condition`, it holds when this line is reached.
-   */
-  readonly sometimes: (name: string, condition?: unknown) => void;
-}
-
-/**
- * Runs `body` as another process of the program, on a node of its own. Use `Promise.all` to run
- * several at once. Rejects if `body` throws. Resolves to undefined if the process has crashed and
- * is not restarted, or has called `process.exit(0)`. Another status restarts it, or else rejects.
- */
-export interface StartProcess {
-  <T>(
-    body: (process: SimulatedProcess) => Promise<T>,
-    options: ProcessOptions & { readonly restart: true },
-  ): RunningProcess<T>;
-  <T>(
-    body: (process: SimulatedProcess) => Promise<T>,
-    options?: ProcessOptions,
-  ): RunningProcess<T | undefined>;
-}
 
 /** The progress of a simulation, shared by the user's code and the event loop. Mutable. */
 export class Course {

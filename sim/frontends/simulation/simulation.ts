@@ -18,17 +18,19 @@ import { callFaults } from "./calls/call-faults.ts";
 import type { Target } from "./calls/choices.ts";
 import { type Reached, reachedIn } from "./calls/outcomes.ts";
 import type { Caller } from "./calls/targets.ts";
-import { Course, type Simulation, STEP_US } from "./course.ts";
+import { Course, STEP_US } from "./course.ts";
+import type { Simulation } from "./first-process.ts";
 import { isCallFault } from "./faults.ts";
 import { type Moment, pictureOf } from "./picture.ts";
-import { type CompleteOptions, RECOVERY_MS, scenarioOf } from "./options.ts";
+import { type CompleteOptions, RECOVERY_MS } from "./options.ts";
+import { scenarioOf } from "./scenario.ts";
 import { relaxTimers, testsOnlyProgram } from "./single-store.ts";
 import { nameStoresIn } from "./store-names.ts";
 import { installPlugins, type Plugins } from "../../kernel/machines/plugins.ts";
 import { useKeyspaces } from "../../cluster/keyspaces.ts";
 import type { Violation } from "../../kernel/violation.ts";
 
-export type { Simulation, StartProcess } from "./course.ts";
+export type { Simulation, StartProcess } from "./first-process.ts";
 
 /** Checks that the code uses only simulated resources. */
 export interface Watch {
