@@ -132,6 +132,7 @@ export const RELEASE_ONLY: readonly string[] = [
   "cluster/zones",
   "systems/uses",
   // `upgrade/directories` opens a cluster and an embedded database of every release.
+  "upgrade/clusters",
   "upgrade/directories-others",
   // Several processes on an embedded database. `cluster/embedded-starts` runs in CI.
   "cluster/embedded-takeovers",
