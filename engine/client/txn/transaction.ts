@@ -47,9 +47,9 @@ import { WriteLocks } from "../writes/write-locks.ts";
 const NEEDS_PESSIMISTIC = "getForUpdate needs a transaction begun with { pessimistic: true }";
 
 /**
- * A transaction under way. Made by `TxnClient.begin` or given to the body of
- * `TxnClient.transaction`; over after `commit` or `rollback`, and then refuses as `misuse`, also
- * what waits for a lock at that moment.
+ * An open transaction, which `TxnClient.begin` returns and `TxnClient.transaction` passes to its
+ * body. After `commit` or `rollback`, its calls fail with `misuse`, as do those that are still
+ * waiting for a lock.
  */
 export class Transaction {
   /** It reads what was committed at or below this. */
@@ -193,7 +193,7 @@ export class Transaction {
     return value?.slice();
   }
 
-  /** The pairs that there are of these keys, as the transaction sees them, in no order. */
+  /** The pairs of those keys that exist, as the transaction sees them, in no particular order. */
   batchGet(keys: readonly BytesLike[], options: ReadOptions = {}): Promise<readonly KeyValue[]> {
     return batchGetThrough(this.#cluster, keys, (unique) => this.#getPairs(unique, options));
   }
@@ -217,14 +217,14 @@ export class Transaction {
     return scan(this.#cluster, SCAN_RULES, options, ask, observe);
   }
 
-  /** Writes when it commits. A pessimistic one locks now: `deadlock`, `timeout`, `conflict`. */
+  /** Writes at the commit. A pessimistic transaction locks the key now, which can fail. */
   async put(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<void> {
     await this.#write(keyOf(key), this.#writeOf("put", value), options);
   }
 
   /**
-   * A put of a key that must not exist as the transaction sees it. Ends with `exists` where it
-   * does: at once where the transaction has put it or is pessimistic, otherwise when it commits.
+   * As `put`, but fails with `exists` if the key exists. It fails at once if the transaction has
+   * put the key or is pessimistic, and otherwise at the commit.
    */
   async insert(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<void> {
     await this.#write(keyOf(key), this.#writeOf("insert", value), options);
@@ -284,7 +284,7 @@ export class Transaction {
     return this.rollback();
   }
 
-  /** Resolves when nothing goes on in the background any more. */
+  /** Resolves when the transaction's background work, such as removing its locks, has ended. */
   settled(): Promise<void> {
     return this.#end?.background ?? Promise.resolve();
   }
