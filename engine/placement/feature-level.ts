@@ -7,7 +7,12 @@
  * nodes: a member starts on such a directory only while no older node runs
  * (`runtime/node/older-nodes.ts`).
  */
-import { type FeatureLevel, OLDEST_LEVEL, type PeerLevels } from "../base/features.ts";
+import {
+  type FeatureLevel,
+  LATEST_LEVEL,
+  OLDEST_LEVEL,
+  type PeerLevels,
+} from "../base/features.ts";
 import { nextTicket, type PeerId } from "../base/ids.ts";
 import { withLevel } from "../storage/state.ts";
 import { supportedLevels } from "./answer.ts";
@@ -29,7 +34,8 @@ export const levelsOf = ({ storage, config }: PlacementState): PeerLevels => ({
 export function onMemberLevels(turn: Turn, member: PeerId, levels: PeerLevels): void {
   const { draft, now } = turn;
   recordLevel(turn, levels.active);
-  if (draft.catalog.level >= maxLevelOf(draft.config)) return;
+  // A leader whose own `maxLevel` holds the level back still lists what the others support.
+  if (draft.catalog.level >= LATEST_LEVEL) return;
   const report = { supported: levels.supported, atMs: now.monotonicMs };
   draft.memberLevels = new Map(draft.memberLevels).set(member, report);
 }

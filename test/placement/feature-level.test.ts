@@ -7,6 +7,7 @@ import { slice } from "../../engine/raft/log.ts";
 import { decodeCommand } from "../../engine/placement/catalog/command-codec.ts";
 import { emptyCatalog } from "../../engine/placement/catalog/catalog.ts";
 import { SECTIONS } from "../../engine/placement/catalog/sections.ts";
+import { supportedLevels } from "../../engine/placement/feature-level.ts";
 import { settingsOf } from "../../engine/placement/schedule/cluster/view.ts";
 import { checkLevels } from "../../runtime/peers/levels.ts";
 import { suite } from "../harness.ts";
@@ -84,6 +85,19 @@ test("a silent member holds the level back, and a destroyed store does not", () 
   assert.is(levelOf(cluster), OLDEST_LEVEL);
   restart(cluster, silent, LATEST_LEVEL);
   assert.is(levelOf(cluster), LATEST_LEVEL);
+});
+
+test("a leader that holds the level back names only itself as the cause", () => {
+  const cluster = bootstrapped(3, 1, { maxLevel: OLDEST_LEVEL });
+  const leader = cluster.leader();
+  for (const id of [1, 2, 3]) if (id !== leader) restart(cluster, id, LATEST_LEVEL);
+  assert.is(cluster.leader(), leader);
+  const { monotonicMs } = cluster.clock(cluster.node(leader));
+  const holders = supportedLevels(cluster.stateOf(leader), monotonicMs)
+    .filter(({ kind, level }) => kind === "member" && level < LATEST_LEVEL)
+    .map(({ id }) => id);
+  assert.equal(holders, [leader]);
+  assert.is(levelOf(cluster), OLDEST_LEVEL);
 });
 
 test("temporary settings outlast a restart of all members, and then expire", () => {
