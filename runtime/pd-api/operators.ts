@@ -2,7 +2,10 @@
 import { finishedOperators, runningOperators } from "../../engine/placement/admin/queries.ts";
 import type { OperatorRequest } from "../../engine/placement/admin-types.ts";
 import { RULE_ROLES } from "../../engine/placement/policy/rules.ts";
-import { lastOperator } from "../../engine/placement/schedule/operators/controller.ts";
+import {
+  lastAdminOperator,
+  lastOperator,
+} from "../../engine/placement/schedule/operators/controller.ts";
 import { describeStep, type Operator } from "../../engine/placement/schedule/operators/operator.ts";
 import { json } from "../http/server.ts";
 import { leaderContext, submit } from "./context.ts";
@@ -48,10 +51,10 @@ export function operatorRoutes(api: ApiContext): Resource {
       const finished = finishedOperators(leaderContext(api));
       return json(finished.filter(({ sinceMs }) => wallMsOf(sinceMs) >= fromMs).map(describe));
     },
-    "GET /operators/*": (id) => {
+    "GET /operators/*": (id, query) => {
+      const last = query.get("kind") === "admin" ? lastAdminOperator : lastOperator;
       const operator =
-        lastOperator(leaderContext(api).leadership, unsigned(id, "the region id")) ??
-        notFound("operator");
+        last(leaderContext(api).leadership, unsigned(id, "the region id")) ?? notFound("operator");
       return json(`status: ${operator.status.toUpperCase()}, operator: ${describe(operator)}`);
     },
     "POST /operators": (_, __, http) => {

@@ -12,7 +12,10 @@ import {
   type RuleRole,
 } from "../../engine/placement/policy/rules.ts";
 import { PeerRole } from "../../engine/protocol/gen/metapb.ts";
-import { lastOperator } from "../../engine/placement/schedule/operators/controller.ts";
+import {
+  lastAdminOperator,
+  lastOperator,
+} from "../../engine/placement/schedule/operators/controller.ts";
 import {
   PeerStat,
   ScatterRegionRequest,
@@ -291,6 +294,25 @@ test("a scatter succeeds where the stores are too few for all replicas", () => {
   member.send("ScatterRegion", ScatterRegionRequest.make({ header: member.header, regionId }));
   settle(model);
   assert.is(lastOperator(member.context, regionId)?.status, "success");
+});
+
+test("the outcome of an administrator's operator outlasts those of the schedulers", () => {
+  const model = modelOf(4, 1);
+  const { member } = model;
+  const region = model.regions[0]!.region.id;
+  settle(model);
+  const request = { type: "transfer-peer", from: 3, to: 4 } as const;
+  member.order({ type: "add_operator", region, request });
+  assert.is(lastAdminOperator(member.context, region)?.status, "running");
+  member.order({ type: "cancel_operator", region });
+  for (const store of [1, 2]) {
+    member.change({ type: "evict_leader", store, evict: true });
+    settle(model);
+  }
+  const last = lastOperator(member.context, region)!;
+  assert.equal([last.plan.kind === "admin", last.status], [false, "success"]);
+  const ordered = lastAdminOperator(member.context, region)!;
+  assert.equal([ordered.plan.description, ordered.status], ["admin-transfer-peer", "cancel"]);
 });
 
 test("a bundle splits off its range and places each role; an empty one restores the default", () => {

@@ -148,7 +148,9 @@ export async function addOperator(
     await change(session, "POST", "operators", body);
   });
   const waiting = poll(left(), async (session) => {
-    const text = await read<string>(session, `operators/${region}`).catch((error: unknown) => {
+    // A scheduler may give the region another operator as soon as this one has ended.
+    const path = `operators/${region}?kind=admin`;
+    const text = await read<string>(session, path).catch((error: unknown) => {
       const isGone = error instanceof CommandError && error.status === EXIT.negative;
       if (isGone) notFound(`the placement leader has changed: operator of region ${region}`);
       throw error;

@@ -55,6 +55,12 @@ export function lastOperator(
   return idMap.get(running, region) ?? tree.get(finished[0], key) ?? tree.get(finished[1], key);
 }
 
+/** The last operator that an administrator has added, also if a scheduler's has followed it. */
+export function lastAdminOperator(holder: HasOperators, region: number): Operator | undefined {
+  const last = lastOperator(holder, region);
+  return last?.plan.kind === "admin" ? last : last?.lastAdmin;
+}
+
 /** Whether the schedule limit of `kind` allows another operator. */
 export function hasRoom(context: OperatorContext, kind: OperatorKind): boolean {
   const count = context.scheduling.runningCounts[kind];
@@ -103,6 +109,7 @@ export function startOperator(
     createdMs: nowMs,
     sinceMs: nowMs,
     influence: influenceOf(plan, 0, info),
+    lastAdmin: plan.kind === "admin" ? undefined : lastAdminOperator(context, region.id),
   });
   requestHeartbeat(context, info);
 }

@@ -71,6 +71,8 @@ export interface Operator {
   /** When the leader last reported a slow snapshot for which the operator waits. */
   readonly snapshotSeenMs?: number | undefined;
   readonly influence: readonly Influence[];
+  /** Unless this one is an administrator's: the region's last such operator, which has ended. */
+  readonly lastAdmin: Operator | undefined;
 }
 
 /** What the remaining steps will change on a store. Sizes are MiB. */

@@ -98,6 +98,7 @@ export function advance(
       createdMs: operator.createdMs,
       sinceMs: hasProgressed ? context.now.monotonicMs : operator.sinceMs,
       snapshotSeenMs: operator.snapshotSeenMs,
+      lastAdmin: operator.lastAdmin,
       influence: influenceOf(plan, current, info),
     });
     if (next === "move_leader")
