@@ -186,6 +186,29 @@ test("a read sees an earlier put that must first read the old value, and no late
     }
   }));
 
+test("a read that waits for a put sees no later put of another key, and hinders no commit", () =>
+  withClient(async (client) => {
+    const [older, newer] = releases(person, KINDS["subspace"]);
+    const [eve, joy] = [{ name: "Eve" }, { name: "Joy" }];
+    const reads: ((t: object) => Promise<unknown>)[] = [
+      async (t) => (await older.batchGet(t, [[1], [2]])).filter(Boolean),
+      async (t) => (await older.page(t)).entries.map(({ value }: { value: unknown }) => value),
+    ];
+    for (const read of reads)
+      for (const putsAnother of [true, false]) {
+        await newer.delete(client, [2]);
+        await newer.put(client, [1], ada);
+        await older.get(client, [1]);
+        const t = await client.begin();
+        const [put, seen] = [older.put(t, [1], eve), read(t)];
+        if (putsAnother) await Promise.all([put, older.put(t, [2], joy), seen]);
+        else await put;
+        const [values] = await Promise.all([seen, t.commit()]);
+        deepStrictEqual(values, [eve]);
+        deepStrictEqual(await older.get(client, [2]), putsAnother ? joy : undefined);
+      }
+  }));
+
 test("a put keeps the fields that its transaction has just written as plain bytes", () =>
   withClient(async (client) => {
     const [older, newer] = releases(person, KINDS["subspace"]);

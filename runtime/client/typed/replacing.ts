@@ -2,7 +2,7 @@
  * A subspace's put that carries unknown fields over needs the value that it replaces. If it must
  * read that first, the transaction's later calls for the key wait for it, and so keep their order.
  */
-import { type Key, keyFromBytes } from "../../../engine/base/bytes.ts";
+import { EMPTY_KEY, type Key, keyFromBytes } from "../../../engine/base/bytes.ts";
 import { stepOptions } from "../../../engine/client/collections/batches.ts";
 import type { ReadObserver } from "../../../engine/client/collections/read-observer.ts";
 import { internalsOf } from "../../../engine/client/collections/targets.ts";
@@ -20,6 +20,11 @@ type Target = Transaction | TxnClient;
 /** Bound the reads that a transaction remembers, so that its writes need not repeat them. */
 const MAX_REMEMBERED = 1024;
 const MAX_REMEMBERED_BYTES = 4 << 20;
+/** Stands for the keys of a scan. No subspace has it. */
+const ANY_KEY = EMPTY_KEY;
+
+/** The last call for each key. */
+type Queues = Map<Key, Promise<unknown>>;
 
 /** Mutable. */
 interface State {
@@ -28,8 +33,10 @@ interface State {
   /** A value holds until the transaction writes its key. */
   readonly remembered: Map<Key, Uint8Array>;
   rememberedBytes: number;
-  /** The last write of each key that has not yet ended. */
-  readonly running: Map<Key, Promise<void>>;
+  /** The writes that have not yet ended. */
+  readonly running: Queues;
+  /** The reads that wait for such a write. A read looks at the buffer as soon as it begins. */
+  readonly waiting: Queues;
 }
 
 const states = new WeakMap<object, State>();
@@ -62,16 +69,16 @@ export function replace(
   }
   // A pessimistic transaction replaces the newest value, and any other that of its snapshot.
   const read = isPessimistic(t) ? "getForUpdate" : "get";
-  return queued(state, packed, async () => {
+  return queuedWrite(state, packed, async () => {
     await put(await (t as Transaction)[read](key, stepOptions(options)));
   });
 }
 
 /** For the other writes of a key. */
 export function inOrder(to: Target, key: Uint8Array, write: () => Promise<void>): Promise<void> {
-  if (!hadPartialRead(key) || !("commit" in to)) return write();
+  if (!(hadPartialRead(key) || hasDelayedCalls(to)) || !("commit" in to)) return write();
   const [state, packed] = [stateOf(to), keyFromBytes(key)];
-  return writesAtOnce(state, packed) ? write() : queued(state, packed, write);
+  return writesAtOnce(state, packed) ? write() : queuedWrite(state, packed, write);
 }
 
 /**
@@ -79,38 +86,64 @@ export function inOrder(to: Target, key: Uint8Array, write: () => Promise<void>)
  * buffered at once. The writes of a pessimistic transaction or a wrapper never are.
  */
 export function observerOf(from: object): ReadObserver | undefined {
-  const state = states.get(from);
-  if (state === undefined || state.running.size === 0 || !buffersAtOnce(state)) return undefined;
-  const { running } = state;
+  if (!hasDelayedCalls(from)) return undefined;
+  const { running, waiting } = stateOf(from);
   return {
     remember: () => undefined,
-    async inTurn({ keys = [...running.keys()] }, start) {
-      const awaited = keys.filter((key) => running.has(key));
-      if (awaited.length === 0) return await start();
-      const read = Promise.allSettled(awaited.map((key) => running.get(key)!)).then(start);
-      const ended = Promise.allSettled([read]).then(() => undefined);
-      await Promise.all(awaited.map((key) => queued(state, key, () => ended)));
-      return await read;
+    inTurn({ keys }, start) {
+      const writes = keys === undefined ? [...running.values()] : callsFor(running, keys);
+      if (writes.length === 0) return start();
+      const turn = Promise.allSettled(writes);
+      const read = turn.then(start);
+      for (const key of keys ?? [ANY_KEY]) void queued(waiting, key, [], () => turn);
+      return read;
     },
   };
 }
 
-/** For a `clear`, which must see their keys. */
-export const runningWrites = (t: Transaction): readonly Promise<void>[] => [
-  ...(states.get(t)?.running.values() ?? []),
-];
+/** For a `clear`, which must come after them. */
+export function delayedCalls(t: Transaction): readonly Promise<unknown>[] {
+  const state = states.get(t);
+  return state === undefined ? [] : [...state.running.values(), ...state.waiting.values()];
+}
+
+function hasDelayedCalls(t: object): boolean {
+  const state = states.get(t);
+  return state !== undefined && state.running.size + state.waiting.size > 0 && buffersAtOnce(state);
+}
 
 const buffersAtOnce = ({ internals }: State): boolean =>
   internals !== undefined && internals.options.pessimistic !== true;
 
 const writesAtOnce = (state: State, key: Key): boolean =>
-  buffersAtOnce(state) && !state.running.has(key);
+  buffersAtOnce(state) && !state.running.has(key) && waitingReads(state, key).length === 0;
 
-function queued({ running }: State, key: Key, write: () => Promise<void>): Promise<void> {
-  const last = (running.get(key)?.then(write, write) ?? write()).finally(() => {
-    if (running.get(key) === last) running.delete(key);
-  });
-  running.set(key, last);
+const waitingReads = ({ waiting }: State, key: Key): Promise<unknown>[] =>
+  callsFor(waiting, [key, ANY_KEY]);
+
+const callsFor = (queues: Queues, keys: readonly Key[]): Promise<unknown>[] =>
+  keys.flatMap((key) => queues.get(key) ?? []);
+
+/** It ends only once the reads that wait for it have begun, so that no commit precedes them. */
+async function queuedWrite(state: State, key: Key, write: () => Promise<void>): Promise<void> {
+  await queued(state.running, key, waitingReads(state, key), write);
+  await Promise.all(waitingReads(state, key));
+}
+
+/** Makes `call` after the earlier one for `key`, and after `others`. */
+function queued(
+  queues: Queues,
+  key: Key,
+  others: readonly Promise<unknown>[],
+  call: () => Promise<unknown>,
+): Promise<unknown> {
+  const earlier = [...callsFor(queues, [key]), ...others];
+  const last = (earlier.length === 0 ? call() : Promise.allSettled(earlier).then(call)).finally(
+    () => {
+      if (queues.get(key) === last) queues.delete(key);
+    },
+  );
+  queues.set(key, last);
   return last;
 }
 
@@ -118,7 +151,13 @@ function stateOf(t: object): State {
   const known = states.get(t);
   if (known !== undefined) return known;
   const internals = "commit" in t ? unlessWrapped(t) : undefined;
-  const state: State = { internals, remembered: new Map(), rememberedBytes: 0, running: new Map() };
+  const state: State = {
+    internals,
+    remembered: new Map(),
+    rememberedBytes: 0,
+    running: new Map(),
+    waiting: new Map(),
+  };
   internals?.beforeCommit.push(() => {
     if (state.running.size > 0)
       throw new ClientError("misuse", "a write to a subspace is still running: await it");

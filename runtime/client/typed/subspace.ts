@@ -17,7 +17,7 @@ import type { Side } from "./codec-call.ts";
 import { outsideIndexes, refuseCollectionsAmong } from "./collection-guard.ts";
 import type { Codec } from "./codecs.ts";
 import { migrationsOf } from "./migrations.ts";
-import { inOrder, observerOf, replace, runningWrites } from "./replacing.ts";
+import { delayedCalls, inOrder, observerOf, replace } from "./replacing.ts";
 import type { StandardSchema } from "./schema.ts";
 import { checked, refuseUnknownFields } from "./subspace-mistakes.ts";
 import { rangeOptionsOf } from "./subspace-range.ts";
@@ -171,7 +171,7 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
         await refuseCollectionsAmong(to, own, scan, options);
         return await to.deleteRange(range);
       }
-      const earlier = runningWrites(to);
+      const earlier = delayedCalls(to);
       if (earlier.length > 0) await Promise.allSettled(earlier);
       const pairs = [];
       for await (const pair of to.scan({ ...range, keysOnly: true })) pairs.push(pair);
@@ -208,7 +208,9 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     const packed = this.pack(key);
     const bytes = this.#values.encode(packed, value, side);
     if (!this.#values.mayErase(packed))
-      return outsideIndexes(to, packed, options, () => to.put(packed, bytes, options));
+      return outsideIndexes(to, packed, options, () =>
+        inOrder(to, packed, () => to.put(packed, bytes, options)),
+      );
     const carryOver = (t: Transaction | TxnClient): Promise<void> =>
       replace(t, packed, options, (old) =>
         old === undefined ? bytes : this.#values.carryOver(packed, old, bytes, side),
