@@ -48,7 +48,7 @@ export const MOVED_KEYS: WorkloadDefinition<Counts<"keyMovers">> = {
       const scan = { reverse: pick(random, [false, true]), pageSize: pick(random, [1, 2, 256]) };
       const retry = { timeoutMs: pick(random, TIMEOUTS_MS), attempts: 3, awaitOutcome: true };
       const failure = await failureOf(
-        txn.transaction((t) => moveAll(t, scan), { ...modeOf(random, mix), ...retry }),
+        txn.transaction((t) => moveAll(t, scan), { ...modeOf(random, mix).options, ...retry }),
       );
       if (failure?.reason === "undetermined") [series, moves] = [series + 1, 0];
       if (failure !== undefined) throw failure;
