@@ -153,6 +153,7 @@ export const RELEASE_ONLY: readonly string[] = [
   "sim/debug/",
   "sim/never-run",
   "sim/recorded",
+  "upgrade/schedules",
   // The simulator's own options and reach, and examples.
   "applications/example",
   "explore/small",
@@ -174,6 +175,8 @@ export const RELEASE_ONLY: readonly string[] = [
   "runtime/ctl-serving",
   "runtime/debug-signal",
   "runtime/lost-member",
+  // The benchmarks' own code.
+  "bench/features",
   // Series of whole runs.
   "sim/regressions",
 ];
