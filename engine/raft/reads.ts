@@ -58,9 +58,14 @@ export function onRead(turn: Turn, ticket: Ticket, note: Uint8Array): void {
   }
 }
 
-/** A follower asks for a read index. */
+/**
+ * A follower asks for a read index. A leader that has lost its data has forgotten its proposals and
+ * their in-memory locks, so it can vouch for a read only if the index covers all of them.
+ */
 export function onReadIndexRequest(turn: Turn, from: PeerId, m: ReadIndexRequest): void {
   const read: Read = { from, ticket: m.ticket, note: m.note };
+  const { dataLost, commit, log } = turn.draft;
+  if (dataLost && commit < log.last) return answer(turn, read, 0 as LogIndex);
   const leased = leaseReadIndex(turn.draft, turn.leaseNow);
   if (leased === undefined && turn.draft.role === "leader") addWaiting(turn, read);
   else answer(turn, read, leased ?? (0 as LogIndex));

@@ -201,4 +201,9 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: "({ commitSent }) => commitSent >= state.commit",
     replace: '(peer) => peer.state !== "replicate" || peer.commitSent >= state.commit',
   }),
+  found("forgotten-locks", "a quarantined leader confirms a follower's read", "raft-groups", {
+    file: "engine/raft/reads.ts",
+    find: "if (dataLost && commit < log.last)",
+    replace: "if (dataLost && commit > log.last)",
+  }),
 ];

@@ -106,6 +106,20 @@ test("a leader answers a forwarded read at once under its lease, and after a rou
   is(leader.sent("read_index_response")[0]?.index, 1);
 });
 
+test("a leader that has lost its data refuses forwarded reads until its proposals are committed", () => {
+  const leader = settledLeader();
+  leader.propose("a");
+  leader.input({ type: "request_snapshot" });
+  const indexFor = (number: number): number | undefined => {
+    leader.receive(3, forwarded(number));
+    for (const peer of [2, 3]) leader.receive(peer, echo(1, leader.now, leader.state.reads.round));
+    return leader.sent("read_index_response").at(-1)?.index;
+  };
+  is(indexFor(1), 0);
+  for (const peer of [2, 3]) leader.receive(peer, accepted(1, 2));
+  is(indexFor(2), 2);
+});
+
 test("a read index commits a follower's entry only if that is of the leader's term", () => {
   const commitAfter = (entryTerm: number, index: number): number => {
     const member = memberWith({ log: [[entryTerm, "a"]], term: 2 });
