@@ -28,6 +28,29 @@ test("KvResolveLock reports an error in a batch of locks that is not the last", 
   assert.is(resolveAll(store, 30n), undefined);
 });
 
+test("a secondary key whose minCommitTs the client has ignored is committed at that timestamp", () => {
+  const store = new RunningCluster(1);
+  const prewrite = (key: string, minCommitTs: bigint, secondaries: Key[]): bigint => {
+    const options = { primaryLock: Key("a"), useAsyncCommit: true, minCommitTs, secondaries };
+    const { response } = store.send(prewriteCall(store.context(), key, "v", 10n, options));
+    return (response as kv.PrewriteResponse).minCommitTs;
+  };
+  const commitTs = prewrite("a", 20n, [Key("b")]);
+  const promised = prewrite("b", commitTs + 10n, []);
+  const valueAt = (version: bigint): string => {
+    const request = kv.GetRequest.make({ context: store.context(), key: Key("b"), version });
+    const { error, value } = store.send({ method: "KvGet", request }).response as kv.GetResponse;
+    assert.is(error, undefined);
+    return Buffer.from(value).toString();
+  };
+  assert.is(resolveAll(store, commitTs - 1n)?.commitTsExpired?.key, "a");
+  const { response } = store.send(commitCall(store.context(), "b", 10n, commitTs));
+  assert.is((response as kv.CommitResponse).error?.commitTsExpired?.key, "b");
+  store.send(commitCall(store.context(), "a", 10n, commitTs));
+  assert.is(resolveAll(store, commitTs), undefined);
+  assert.equal([promised - 1n, promised].map(valueAt), ["", "v"]);
+});
+
 test("KvResolveLock reports a malformed lock record, behind which it cannot scan", () => {
   const store = new RunningCluster(1);
   plant(store, "lock", [{ key: encodeKey(Key("a")), value: Uint8Array.of(0) }]);

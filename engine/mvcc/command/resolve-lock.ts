@@ -85,12 +85,19 @@ function resolveFound(
   return done(ResolveLockResponse.make());
 }
 
-const resolveKey = (
+function resolveKey(
   work: Work,
   user: Key,
   startTs: Timestamp,
   commitTs: Timestamp,
-): Outcome<unknown> =>
-  commitTs === ZERO_TIMESTAMP
-    ? rollbackKey(work, user, startTs, ZERO_TIMESTAMP, false)
-    : commitKey(work, user, startTs, commitTs);
+): Outcome<unknown> {
+  if (commitTs === ZERO_TIMESTAMP) return rollbackKey(work, user, startTs, ZERO_TIMESTAMP, false);
+  const outcome = commitKey(work, user, startTs, commitTs);
+  if (outcome.ok || outcome.refusal.type !== "commit_ts_expired") return outcome;
+  // A client that skips a key's prewrite reply may commit below that key's `minCommitTs`. The
+  // transaction is decided, so the lock would stay for ever, and would stop reads and GC. Readers
+  // and watches rely on `minCommitTs`, so the key is committed there.
+  const lock = work.reader.lockFor(encodeKey(user), startTs)!;
+  const isAsyncSecondary = lock.secondaries !== undefined && lock.primary !== user;
+  return isAsyncSecondary ? commitKey(work, user, startTs, lock.minCommitTs) : outcome;
+}

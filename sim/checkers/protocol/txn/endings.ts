@@ -36,6 +36,13 @@ function commitKey(
   return undefined;
 }
 
+/** The secondary key of an asynchronous commit is committed no earlier than it has promised. */
+function resolveKey(table: Table, key: Key, startTs: bigint, ts: bigint): Expected | undefined {
+  const lock = table.lockOf(key, startTs);
+  const isLate = lock?.secondaries !== undefined && lock.primary !== key && ts < lock.minCommitTs;
+  return commitKey(table, key, startTs, isLate ? lock.minCommitTs : ts);
+}
+
 function timestampError(startTs: bigint, commitTs: bigint | undefined): Expected | undefined {
   if (isReserved(startTs)) return INVALID;
   const isValid = commitTs === undefined || (commitTs > startTs && !isReserved(commitTs));
@@ -114,7 +121,7 @@ export function modelResolve(
     error ??= timestampError(txn, status || undefined);
     for (const key of keys) {
       if (!isNamed && table.lockOf(key, txn) === undefined) continue;
-      error ??= status === 0n ? rollbackKey(table, key, txn) : commitKey(table, key, txn, status);
+      error ??= status === 0n ? rollbackKey(table, key, txn) : resolveKey(table, key, txn, status);
     }
   }
   return error === undefined ? {} : table.discard({ error });
