@@ -206,4 +206,9 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: "if (dataLost && commit < log.last)",
     replace: "if (dataLost && commit > log.last)",
   }),
+  found("repeated-wake", "false alarm: a repeated wake-up counts as served", "raft-groups", {
+    file: "sim/checkers/progress/starvation.ts",
+    find: 'entry.reason === "election" ? entry : "wake-up"',
+    replace: "entry",
+  }),
 ];

@@ -73,7 +73,13 @@ const SERVICES: readonly Service[] = [
   },
   {
     text: (region) => `lets region ${region} wait for an election or a wake-up`,
-    waiters: ({ replicas }) => new Map(idMap.entries(replicas.activity.queued)),
+    // The entry of a wake-up is replaced whenever its reason recurs, which does not serve it.
+    waiters: ({ replicas }) =>
+      new Map(
+        idMap
+          .values(replicas.activity.queued)
+          .map((entry) => [entry.region, entry.reason === "election" ? entry : "wake-up"]),
+      ),
     patienceMs: () => 2000,
     overtakings: 4,
   },
