@@ -80,7 +80,7 @@ export async function guardWrite(
   if (version > 0) refuseUnversioned("the stored value has", version);
   const ofSiblings =
     old === undefined && owner === undefined ? await siblingsVersion(target, key) : 0;
-  if (ofSiblings > 0) refuseUnversioned("the values beside this key have", ofSiblings);
+  if (ofSiblings > 0) refuseUnversioned("the values beside this key have", ofSiblings, IF_APART);
 }
 
 /**
@@ -98,9 +98,11 @@ async function siblingsVersion(target: Target, key: Key): Promise<number> {
   return (await sampledVersions(target, parent, isSibling).catch(unlessDenied))?.at(-1) ?? 0;
 }
 
-const refuseUnversioned = (holder: string, version: number): never =>
+const IF_APART = ". If the key is not in their subspace, write it from a program";
+
+const refuseUnversioned = (holder: string, version: number, otherwise = ""): never =>
   refuse(
-    `${holder} version ${version}, so programs would take one without a version for an old one and migrate it: begin the value with "${headerOf(version)}", or for a collection ${USE_OPTION}`,
+    `${holder} version ${version}, so programs would take one without a version for an old one and migrate it: begin the value with "${headerOf(version)}", or for a collection ${USE_OPTION}${otherwise}`,
   );
 
 /** Throws if the range has only a part of a collection with an index. Then a bound lies in that. */
