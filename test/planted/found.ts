@@ -206,6 +206,11 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: "if (dataLost && commit < log.last)",
     replace: "if (dataLost && commit > log.last)",
   }),
+  found("empty-repair", "a replica repaired at its flushed index restarts empty", "raft-groups", {
+    file: "engine/region/snapshot/restore.ts",
+    find: "if (metadata.index === replica.applied)",
+    replace: "if (metadata.index < replica.applied)",
+  }),
   found("repeated-wake", "false alarm: a repeated wake-up counts as served", "raft-groups", {
     file: "sim/checkers/progress/starvation.ts",
     find: 'entry.reason === "election" ? entry : "wake-up"',

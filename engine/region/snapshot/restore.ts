@@ -3,7 +3,7 @@
  * says so names the tables and holds Raft's own state: whether a crash finds it decides everything.
  */
 import { assert } from "../../base/assert.ts";
-import type { LogIndex, PeerId } from "../../base/ids.ts";
+import { type LogIndex, type PeerId, previousIndex } from "../../base/ids.ts";
 import type { RaftEffect, RaftInput, SnapshotMetadata } from "../../raft/types.ts";
 import type { ApplyState } from "../../storage/lsm/types.ts";
 import type { TableMeta } from "../../storage/table/types.ts";
@@ -81,6 +81,10 @@ export function install(
     merge: mergingFrom(incoming.head.merge, metadata.index, turn.now.monotonicMs),
     flushed: 0 as LogIndex,
   });
+  // The flush that deletes the old data becomes durable before the tables. A start uses the record
+  // only if it is ahead of the flushed index, which a repair at the applied index would not be.
+  if (metadata.index === replica.applied)
+    turn.replicas.put(withReplica(replica, { applied: previousIndex(metadata.index) }));
   ingestSnapshot(turn, restored, tables);
   learnSafePoint(turn, incoming.head.safePoint);
   advanceKeyspaceSafePoints(turn, incoming.head.keyspaceSafePoints ?? []);

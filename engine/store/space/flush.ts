@@ -1,7 +1,7 @@
 /** Decides when the memtable is flushed, and truncates the Raft logs after a flush. */
 import type { LogIndex } from "../../base/ids.ts";
 import { withReplica } from "../../region/replica.ts";
-import type { ApplyState } from "../../storage/lsm/types.ts";
+import type { ApplyState, Layer } from "../../storage/lsm/types.ts";
 import { stackOf } from "../../storage/state.ts";
 import { limitLog } from "./log-limit.ts";
 import { truncateFlushedLogs, truncateLog, truncationIndex } from "./log-retention.ts";
@@ -28,9 +28,13 @@ export function onFlushed(
 ): void {
   // The regions that it does not list have become idle, and need not retain entries any longer.
   if (isMemtable) truncateFlushedLogs(turn, new Set(applyStates.map(({ region }) => region)));
-  for (const { region, applied } of applyStates) {
+  const { layers } = turn.storage.tree;
+  for (const applyState of applyStates) {
+    const { region, applied } = applyState;
     const replica = turn.replicas.get(region);
     if (replica === undefined || applied === 0) continue;
+    // Truncating there would release the record of a snapshot whose tables are not durable yet.
+    if (layers.some((layer) => repairsAt(layer, applyState))) continue;
     const splitAt = replica.splitAt <= applied ? (0 as LogIndex) : replica.splitAt;
     const flushed = withReplica(replica, { splitAt, flushed: applied });
     turn.replicas.put(flushed);
@@ -38,3 +42,9 @@ export function onFlushed(
   }
   limitLog(turn);
 }
+
+/** Whether the layer is a snapshot that replaces the data of this apply state by the same data. */
+const repairsAt = (layer: Layer, { region, applied }: ApplyState): boolean =>
+  layer.type === "ingested" &&
+  layer.applyState.region === region &&
+  layer.applyState.applied === applied;

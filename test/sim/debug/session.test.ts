@@ -302,7 +302,7 @@ test("time is a measure for every way to go", async () => {
   await answer(debug, "step 1us");
   assert.ok(branchOf(debug).session.at > at, "however long nothing happens");
   assert.is(await answer(debug, "diff 1s 2s"), await answer(debug, "diff 1000ms 2000ms"));
-  assert.match(await answer(debug, "step 1 h"), "neither a number of events nor a time");
+  assert.match(await answer(debug, "step 1 mile"), "neither a number of events nor a time");
 });
 
 test("an interrupted command is reported, and the session continues from there", async () => {
