@@ -28,7 +28,7 @@ import {
   withReplica,
 } from "../region/replica.ts";
 import { noReplicas, type Replicas } from "../region/registry.ts";
-import { ingestSnapshot } from "../region/snapshot/restore.ts";
+import { ingestSnapshot, stayBehind } from "../region/snapshot/restore.ts";
 import { decodeHead } from "../region/snapshot/head.ts";
 import type { ApplyState } from "../storage/lsm/types.ts";
 import { open as openStorage } from "../storage/open.ts";
@@ -297,6 +297,9 @@ function recoverSnapshot(
     configuration: metadata.configuration,
     merge: mergingFrom(head.merge, metadata.index, turn.now.monotonicMs),
   });
+  // A replayed split may have created the replica again, at the snapshot's index.
+  const replaced = turn.replicas.get(group.region);
+  if (replaced !== undefined) stayBehind(turn, replaced, metadata);
   // The first region of a cluster begins without tables.
   if (tables.length > 0) ingestSnapshot(turn, replica, tables);
   turn.replicas.put(replica);

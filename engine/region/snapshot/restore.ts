@@ -81,16 +81,23 @@ export function install(
     merge: mergingFrom(incoming.head.merge, metadata.index, turn.now.monotonicMs),
     flushed: 0 as LogIndex,
   });
-  // The flush that deletes the old data becomes durable before the tables. A start uses the record
-  // only if it is ahead of the flushed index, which a repair at the applied index would not be.
-  if (metadata.index === replica.applied)
-    turn.replicas.put(withReplica(replica, { applied: previousIndex(metadata.index) }));
+  stayBehind(turn, replica, metadata);
   ingestSnapshot(turn, restored, tables);
   learnSafePoint(turn, incoming.head.safePoint);
   advanceKeyspaceSafePoints(turn, incoming.head.keyspaceSafePoints ?? []);
   inputs.push({ type: "applied", index: metadata.index });
   turn.events.push({ type: "epoch_changed", region, cause: "snapshot" });
   return restored;
+}
+
+/**
+ * Call before `ingestSnapshot` with the replica that it replaces. The flush that deletes the old
+ * data becomes durable before the tables. A start uses the snapshot's record only if that is ahead
+ * of the flushed index, which a repair at the applied index would not be.
+ */
+export function stayBehind(turn: Turn, replica: Replica, metadata: SnapshotMetadata): void {
+  if (metadata.index === replica.applied)
+    turn.replicas.put(withReplica(replica, { applied: previousIndex(metadata.index) }));
 }
 
 /** Puts the tables on top. Older data goes, unless the tables range-delete it themselves. */
