@@ -77,8 +77,8 @@ function lostVersion(world: World, records: readonly KeyRecords[]): string | und
   const byKey = new Map(records.map(({ key, versions }) => [key, versions]));
   for (const { key, versions } of archive.keys.values()) {
     const changes = byKey.get(key)?.filter(({ write }) => isChange(write));
-    const stored = new Set(changes?.map(({ commitTs }) => commitTs));
-    const missing = missingChange(versions, (commitTs) => stored.has(commitTs), safePoint);
+    const stored = new Map(changes?.map(({ commitTs, write }) => [commitTs, write]));
+    const missing = missingChange(versions, (commitTs) => stored.get(commitTs), safePoint);
     if (missing !== undefined && !archive.isUnknown(key))
       return `key ${text(key)} has lost the version that ${missing.startTs} committed at ${missing.commitTs}`;
     if (

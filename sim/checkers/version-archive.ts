@@ -8,6 +8,7 @@ import { EMPTY_KEY, equalBytes, inRange, type Key, keyAfter } from "../../engine
 import type { KeyRange } from "../../engine/base/range.ts";
 import { encodeKey, versionKey } from "../../engine/mvcc/keys.ts";
 import { decodeLock } from "../../engine/mvcc/record/lock.ts";
+import type { Write } from "../../engine/mvcc/record/write.ts";
 import { firstOf } from "../base/collections.ts";
 import { type EventType, eventType, type PerRun, perRun } from "../kernel/run-state.ts";
 import { unlessExpired } from "./expiry.ts";
@@ -201,17 +202,26 @@ type Put = { readonly value: Uint8Array | undefined; readonly expiresAtMs?: numb
 export const isSamePut = (a: Put, b: Put): boolean =>
   isSame(a.value, b.value) && (a.expiresAtMs ?? 0) === (b.expiresAtMs ?? 0);
 
+export type StoredChange = Pick<Write, "gcFence">;
+
 /** A change of one key that no replica may lack when it collects at `safePoint`, if one does. */
 export function missingChange(
   archived: readonly ArchivedVersion[],
-  isStored: (commitTs: bigint) => boolean,
+  storedAt: (commitTs: bigint) => StoredChange | undefined,
   safePoint: bigint,
 ): ArchivedVersion | undefined {
   const changes = archived.filter(({ type, removedAt }) => type !== "lock" && removedAt === NEVER);
   const old = changes.slice(0, countUpTo(changes, safePoint));
+  // A rollback or an import may write a collected put again. Its GC fence then hides it.
+  const isReadable = (change: ArchivedVersion): boolean => {
+    const stored = storedAt(change.commitTs);
+    if (stored === undefined || valueAt(change, safePoint) === undefined) return false;
+    const { gcFence = 0n } = stored;
+    return gcFence === 0n || gcFence > safePoint;
+  };
   // The newest of those may go only if it hides the key, and only with the puts that it hides.
-  const isNeeded =
-    valueAt(old.at(-1), safePoint) !== undefined ||
-    old.some(({ commitTs }, at) => isStored(commitTs) && valueAt(old[at], safePoint) !== undefined);
-  return changes.slice(old.length - Number(isNeeded)).find(({ commitTs }) => !isStored(commitTs));
+  const isNeeded = valueAt(old.at(-1), safePoint) !== undefined || old.some(isReadable);
+  return changes
+    .slice(old.length - Number(isNeeded))
+    .find(({ commitTs }) => storedAt(commitTs) === undefined);
 }

@@ -216,4 +216,14 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: 'entry.reason === "election" ? entry : "wake-up"',
     replace: "entry",
   }),
+  found(
+    "fenced-put",
+    "false alarm: a put behind its GC fence counts as readable",
+    "transaction-stories",
+    {
+      file: "sim/checkers/version-archive.ts",
+      find: "return gcFence === 0n || gcFence > safePoint;",
+      replace: "return gcFence >= 0n;",
+    },
+  ),
 ];

@@ -3,6 +3,7 @@ import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { EVERYWHERE } from "../../engine/base/range.ts";
+import { Timestamp } from "../../engine/base/timestamp.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { RegionEpoch } from "../../engine/protocol/gen/metapb.ts";
@@ -221,14 +222,38 @@ test("a backup has all keys as they were at its timestamp", () => {
 test("GC may remove only versions that no read at the safe point returns", () => {
   judged((world) => {
     const missing = (key: string, safePoint: bigint, ...stored: bigint[]): bigint | undefined =>
-      missingChange(archiveOf(world).versionsOf(key), (ts) => stored.includes(ts), safePoint)
-        ?.commitTs;
+      missingChange(
+        archiveOf(world).versionsOf(key),
+        (ts) => (stored.includes(ts) ? { gcFence: undefined } : undefined),
+        safePoint,
+      )?.commitTs;
     assert.is(missing("a", 0n, 20n), 10n);
     assert.is(missing("a", 19n, 20n), 10n);
     assert.is(missing("a", 20n, 20n), undefined);
     assert.is(missing("a", 20n), 20n);
     assert.is(missing("b", 30n), undefined);
     assert.is(missing("b", 30n, 15n), 30n, "a delete must stay while it hides a put");
+  });
+});
+
+test("a put that is written again after GC needs no delete if its GC fence hides it", () => {
+  judged((world) => {
+    const missing = (
+      key: string,
+      putTs: bigint,
+      fence: bigint,
+      safePoint: bigint,
+    ): bigint | undefined =>
+      missingChange(
+        archiveOf(world).versionsOf(key),
+        (ts) => (ts === putTs ? { gcFence: Timestamp(fence) } : undefined),
+        safePoint,
+      )?.commitTs;
+    assert.is(missing("b", 15n, 30n, 30n), undefined);
+    assert.is(missing("b", 15n, 0n, 30n), 30n, "a fence of 0 hides nothing");
+    assert.is(missing("b", 15n, 31n, 30n), 30n, "a read at the safe point ignores a later fence");
+    assert.is(missing("b", 15n, 30n, 29n), 30n, "the delete is above the safe point");
+    assert.is(missing("a", 10n, 20n, 20n), 20n, "a fence does not replace a live put");
   });
 });
 

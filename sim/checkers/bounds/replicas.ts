@@ -9,6 +9,7 @@ import { safePointOf } from "../../../engine/base/keyspace.ts";
 import { isEmptyRange, within } from "../../../engine/base/range.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
 import { versionKey } from "../../../engine/mvcc/keys.ts";
+import { decodeWrite } from "../../../engine/mvcc/record/write.ts";
 import { isInitialized } from "../../../engine/region/descriptor.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import { view as viewOf } from "../../../engine/store/query.ts";
@@ -20,7 +21,7 @@ import { expectedFailures } from "../failures.ts";
 import { type Problem, verify } from "../published/step.ts";
 import { allowedGc } from "../safe-points.ts";
 import { skipped } from "../verdict.ts";
-import { archiveOf, missingChange, NEVER } from "../version-archive.ts";
+import { archiveOf, missingChange, NEVER, type StoredChange } from "../version-archive.ts";
 
 const CHECK = "replica bounds";
 /** The versions that a run may compare: at its start, and in addition for each of its events. */
@@ -92,14 +93,18 @@ function versionProblem(
     // The archive has no order between commits and imports or range deletions.
     if (versions.some((one) => one.startTs === one.commitTs || one.removedAt !== NEVER)) continue;
     const changes = versions.filter((one) => one.type !== "lock" && !later.has(one));
-    const isStored = (ts: bigint): boolean =>
-      view.get("write", versionKey(encoded, Timestamp(ts))) !== undefined;
+    const storedAt = (ts: bigint): StoredChange | undefined => {
+      const record = view.get("write", versionKey(encoded, Timestamp(ts)));
+      if (record === undefined) return undefined;
+      const decoded = decodeWrite(record);
+      return decoded.ok ? decoded.write : { gcFence: undefined };
+    };
     const safePoint = safePointOf(encoded, state.safePoint!, keyspaces);
-    const missing = missingChange(changes, isStored, safePoint);
+    const missing = missingChange(changes, storedAt, safePoint);
     if (missing !== undefined)
       return `has safe point ${safePoint}, but lacks "${escaped(key)}" at ${missing.commitTs}`;
     const lastTs = changes.at(-1)?.commitTs ?? 0n;
-    if (collectedTs !== 0n && lastTs > collectedTs && !isStored(lastTs))
+    if (collectedTs !== 0n && lastTs > collectedTs && storedAt(lastTs) === undefined)
       return `has collected timestamp ${collectedTs}, but has removed "${escaped(key)}" at ${lastTs}`;
   }
   return undefined;
