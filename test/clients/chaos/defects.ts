@@ -9,7 +9,7 @@ import type { Call } from "./program.ts";
 /** Words from the defect's row in the list. */
 export const DEFECTS = {
   skippedKeys: "skips that region's keys",
-  refusedScan: "takes a region error for an empty region",
+  refusedScan: "an error about an outdated route for an empty region",
   lateWrite: "can arrive late",
   missingPrimary: "whose primary was never written",
   asynchronousCommit: "an asynchronous commit whose client died",
