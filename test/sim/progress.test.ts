@@ -116,25 +116,34 @@ test("only a fault of its store's disk excuses a read that gets no slice", () =>
 
 test("a region may wait for a slot or a heartbeat, unless another one passes it repeatedly", () => {
   const { activity } = machine.state!.replicas;
+  const atOnly = (_: number, at: number): number | object => at;
+  const elections = [1, 2].map((region) => ({ region, reason: "election" }));
+  const election = (id: number, at: number) => ({ ...elections[id - 1], at });
+  const sameElection = (id: number, at: number) =>
+    at === 0 ? elections[id - 1]! : election(id, at);
+  /** The store replaces the entry of a wake-up whenever its reason recurs. */
+  const wakeUp = (id: number, at: number) =>
+    id === 1 ? { region: id, reason: "check" } : sameElection(id, at);
   /** Region 1 waits. Region 2 is served at each tick if `step` is 1. */
-  const waiting = (step: number, fields: (at: number) => object, list?: string) =>
+  const waiting = (step: number, fields: (at: number) => object, list?: string, entry = atOnly) =>
     starved((i) => {
       const of = (id: number) => ({ ...replica, region: { id }, ...fields((id - 1) * step * i) });
       const both = <T extends number | object>(value: (id: number) => T) =>
         idMap.set(idMap.set(idMap.empty<T>(), 1, value(1)), 2, value(2));
-      const lists = list && { [list]: both((id) => (id - 1) * step * i) };
+      const lists = list && { [list]: both((id) => entry(id, (id - 1) * step * i)) };
       return {
         replicas: { byId: both(of), activity: { ...activity, awake: idMap.empty(), ...lists } },
       };
     });
   const leading = (reportedAt: number) => ({ raft: { role: "leader" }, reportedAt });
-  for (const [text, fields, list] of [
+  for (const [text, fields, list, entry] of [
     ["makes no snapshot of region 1", (since: number) => ({ outgoing: [{ since }] })],
-    ["lets region 1 wait", () => ({}), "queued"],
+    ["lets region 1 wait", () => ({}), "queued", sameElection],
+    ["lets region 1 wait", () => ({}), "queued", wakeUp],
     ["no heartbeat of region 1", leading, "awake"],
   ] as const) {
-    assert.is(waiting(0, fields, list), "none");
-    assert.match(waiting(1, fields, list), text);
+    assert.is(waiting(0, fields, list, entry), "none");
+    assert.match(waiting(1, fields, list, entry), text);
   }
 });
 
