@@ -16,8 +16,13 @@ export interface Clocks {
 
 /** Above the clocks' grain, and far below the 200 ms by which a lease is shorter than a promise. */
 const TOLERANCE_MS = 20;
-/** Reading the uptime takes 5 µs. Suspending and resuming take longer than this, on any clock. */
-const UPTIME_EVERY_MS = 2;
+/**
+ * Suspending and resuming take longer than this, on any clock. So readings that follow each other
+ * more closely can leave out the uptime, which takes several system calls.
+ */
+const SHORTEST_PAUSE_MS = 2;
+/** A busy thread still reads the uptime this often, so that drift cannot add up to a pause. */
+const UPTIME_EVERY_MS = 1000;
 
 export function clockReader(clocks: Clocks): () => Now {
   const wall = new LeapDetector(clocks.monotonic, TOLERANCE_MS);
@@ -26,8 +31,9 @@ export function clockReader(clocks: Clocks): () => Now {
   return () => {
     const monotonicMs = clocks.monotonic();
     const wallMs = clocks.wall();
+    const mayHavePaused = monotonicMs - wall.readAtMs >= SHORTEST_PAUSE_MS;
     const hasWallLeapt = wall.hasLeapt(monotonicMs, wallMs);
-    const isDue = hasWallLeapt || monotonicMs - boot.readAtMs >= UPTIME_EVERY_MS;
+    const isDue = hasWallLeapt || mayHavePaused || monotonicMs - boot.readAtMs >= UPTIME_EVERY_MS;
     if ((isDue && boot.hasLeapt(monotonicMs, clocks.uptime())) || hasWallLeapt)
       resumedAtMs = monotonicMs;
     return { monotonicMs, wallMs, resumedAtMs };

@@ -42,4 +42,21 @@ test("a pause that either clock shows is reported, and neither a wait nor a step
   );
 });
 
+test("a busy thread reads the uptime once a second, and at once after a gap", () => {
+  let [nowMs, sleptMs, uptimes] = [0, 0, 0];
+  const read = clockReader({
+    monotonic: () => nowMs,
+    wall: () => nowMs,
+    // It drifts by 0.05 %, which would add up to more than the tolerance.
+    uptime: () => (uptimes++, nowMs * 1.0005 + sleptMs),
+  });
+  for (; nowMs < 100_000; nowMs++) assert.is(read().resumedAtMs, -Infinity);
+  assert.is(uptimes, 100);
+  nowMs += 1;
+  assert.is(read().resumedAtMs, -Infinity);
+  nowMs += 2;
+  sleptMs += 1100;
+  assert.is(read().resumedAtMs, nowMs);
+});
+
 test.run();
