@@ -28,8 +28,13 @@ test("sorted runs keep expiry, take few commits, and find duplicates in and acro
     });
     seen.calls.length = 0;
     assert.equal(await byDepot.build(client), { records: 1500, added: 1500, removed: 0 });
-    // Three runs, and two changes of the definition.
-    assert.is(seen.calls.filter(({ method }) => method === "KvPrewrite").length, 5);
+    const sizes = seen.calls.flatMap(({ method, request }) =>
+      method === "KvPrewrite" ? [request.mutations.length] : [],
+    );
+    // Three runs, whose second needs two commits, and two changes of the definition.
+    assert.is(sizes.length, 6);
+    // A commit has at most 512 entries, the definition and the build's position.
+    assert.ok(Math.max(...sizes) <= 514, sizes.join());
     await failure(byCode.build(client), "exists", /Duplicates in all: 3/);
     for (const id of [5, 1100, 1400]) await parcels.delete(client, [id]);
     await byCode.build(client);

@@ -42,11 +42,11 @@ interface Entry {
 }
 
 /** A store handles a commit in one piece, so a larger one would delay other callers. */
-const COMMIT_BYTES = 256 << 10;
-/** A shorter entry counts as this much, which bounds a commit to 2,048 of them. */
+const COMMIT_BYTES = 64 << 10;
+/** A shorter entry counts as this much, which bounds a commit to 512 of them. */
 const MIN_ENTRY_BYTES = 128;
 /** With `COMMIT_BYTES`, this bounds the memory of a run, and the time that its sort takes. */
-const MAX_COMMITS = 16;
+const MAX_COMMITS = 64;
 /** A run reads at most this many batches of records. */
 const MAX_BATCHES = 128;
 /** The longer a run is, the likelier a writer conflicts with it. So it grows slowly after that. */
