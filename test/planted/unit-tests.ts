@@ -37,6 +37,11 @@ export const GROUPS: readonly Group[] = [
     "passed-lock": ["sim/false-alarms", "whose secondary is still locked"],
     "staged-uploads": ["sim/false-alarms", "an abandoned upload has expired"],
   }),
+  unkept("A seed has found each, but the order of events is too rare to record it again.", {
+    "replaced-promotion": ["raft/membership", "a learner whose promotion was replaced"],
+    "early-quarantine": ["store/wrong-input", "is not durable before an earlier split"],
+    "probed-commit": ["raft/quiescence", "a peer that is probed"],
+  }),
   unkept("The scenario `collections` makes these calls, but no failing seed is kept.", {
     IX8: ["client/collection-releases", "check counts the writes that bypass"],
     IX40: ["client/collection-write-costs", "a locked update writes no unchanged entry"],

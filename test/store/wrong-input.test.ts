@@ -2,9 +2,11 @@
 import { encode } from "@msgpack/msgpack";
 import fc from "fast-check";
 import { equal, is, match, ok } from "uvu/assert";
+import { idKey } from "../../engine/base/big-endian.ts";
 import { Key } from "../../engine/base/bytes.ts";
 import type { PeerId, RegionId, StoreId } from "../../engine/base/ids.ts";
 import { describeProblems } from "../../engine/base/problems.ts";
+import * as tree from "../../engine/base/tree.ts";
 import { createWire } from "../../engine/base/wire.ts";
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { Region } from "../../engine/protocol/gen/metapb.ts";
@@ -127,6 +129,33 @@ for (const [name, dataOf] of Object.entries(MALFORMED)) {
     equal(cluster.stopped, []);
   });
 }
+
+// A start applies the record to the flushed range, so an earlier one would cover both regions.
+test("the quarantine for a malformed entry is not durable before an earlier split", () => {
+  const cluster = new SpaceCluster(1);
+  const [left] = split(cluster, "g").regions;
+  cluster.run(2000);
+  const { node, replica } = cluster.leaderAt("x");
+  const seen = new Set<string>();
+  const look = (): void => {
+    const { applyStates, quarantined } = node.state!.storage.tree;
+    const isFlushed = tree.get(applyStates, idKey(left!.id)) !== undefined;
+    seen.add(`split ${isFlushed}, quarantine ${quarantined.size > 0}`);
+  };
+  cluster.beforeOperation = look;
+  const turn = openTurn(node.state!, cluster.now, node.tables, false);
+  propose(turn, replica, [{ data: Uint8Array.of(0xc1), callers: [] }]);
+  const { state, effects } = closeTurn(turn);
+  node.state = state;
+  cluster.perform(node, effects);
+  cluster.run(2000);
+  look();
+  equal([...seen], ["split false, quarantine false", "split true, quarantine true"]);
+  restart(cluster, node);
+  cluster.run(4000);
+  const damaged = ["a", "x"].map((key) => cluster.replicaAt(node, key).damaged !== undefined);
+  equal(damaged, [false, true]);
+});
 
 test("no bytes fail an assertion when they are read as an entry", () => {
   const wire = createWire();
