@@ -201,6 +201,11 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: "({ commitSent }) => commitSent >= state.commit",
     replace: '(peer) => peer.state !== "replicate" || peer.commitSent >= state.commit',
   }),
+  found("displaced-entries", "uncommitted entries are rewritten again and again", "rare-states", {
+    file: "engine/store/space/log-limit.ts",
+    find: "4 * turn.replicas.logBytes",
+    replace: "4 * turn.flow.raftBytes",
+  }),
   found("forgotten-locks", "a quarantined leader confirms a follower's read", "raft-groups", {
     file: "engine/raft/reads.ts",
     find: "if (dataLost && commit < log.last)",

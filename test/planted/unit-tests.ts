@@ -37,10 +37,11 @@ export const GROUPS: readonly Group[] = [
     "passed-lock": ["sim/false-alarms", "whose secondary is still locked"],
     "staged-uploads": ["sim/false-alarms", "an abandoned upload has expired"],
   }),
-  unkept("A seed has found each, but the order of events is too rare to record it again.", {
+  unkept("A seed has found each, but its order of events is too rare to outlast a change.", {
     "replaced-promotion": ["raft/membership", "a learner whose promotion was replaced"],
     "early-quarantine": ["store/wrong-input", "is not durable before an earlier split"],
     "probed-commit": ["raft/quiescence", "a peer that is probed"],
+    "displaced-entries": ["store/space", "do not displace each other"],
   }),
   unkept("The scenario `collections` makes these calls, but no failing seed is kept.", {
     IX8: ["client/collection-releases", "check counts the writes that bypass"],

@@ -252,6 +252,23 @@ test("an uncommitted entry of a region without a quorum pins no segment, and is 
   assert.is(cluster.replicaAt(node, "a").raft.log.last, replica.raft.log.last + 1);
 });
 
+test("large uncommitted entries of two regions do not displace each other in the log", () => {
+  const cluster = splitCluster();
+  const leaders = ["a", "z"].map((key) => ({ key: Key(key), ...cluster.leaderAt(key) }));
+  assert.is(leaders[0]!.node, leaders[1]!.node);
+  for (const each of cluster.nodes) each.misses = (message) => message.type === "raft";
+  let operations = 0;
+  cluster.beforeOperation = () => assert.ok(++operations < 200, "the disk becomes idle");
+  // No time passes, so the store takes no new sample of its memory.
+  for (const { key, node, replica } of leaders) {
+    const value = new Uint8Array(2 * LOG_BYTES);
+    const request = kv.RawPutRequest.make({ context: contextOf(replica), key, value });
+    cluster.ask(node, { method: "RawPut", request });
+    cluster.settle();
+    assert.is(cluster.replicaAt(node, key).raft.durable, replica.raft.log.last + 1);
+  }
+});
+
 test("idleness flushes a large memtable only after deletes, and time flushes it anyway", () => {
   const large = { memtableBytes: 8192 * KIB, freezeLogBytes: 8192 * KIB };
   const space = { checkMs: 5000, logBytes: 8192 * KIB, gcSpeedup: 8 };

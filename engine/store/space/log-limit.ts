@@ -61,7 +61,7 @@ export function limitLog(turn: SpaceTurn): void {
     if (index >= firstIndex(replica.raft) && !keepsWholeLog(replica))
       truncateLog(turn, replica, index);
     else if (replica.applied > replica.flushed) turn.wantsFreeze = true;
-    else if (lastEntryBefore(group, oldestWithin(turn, limit + 4 * turn.flow.raftBytes)) > 0) {
+    else if (lastEntryBefore(group, oldestWithin(turn, limit + 4 * turn.replicas.logBytes)) > 0) {
       // Uncommitted entries of a region without a quorum; copying them frees much more.
       rewriteEntries(turn, replica, group);
     }
