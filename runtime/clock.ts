@@ -22,7 +22,7 @@ const TOLERANCE_MS = 20;
  */
 const SHORTEST_PAUSE_MS = 2;
 /** A busy thread still reads the uptime this often, so that drift cannot add up to a pause. */
-const UPTIME_EVERY_MS = 1000;
+const UPTIME_EVERY_MS = 100;
 
 export function clockReader(clocks: Clocks): () => Now {
   const wall = new LeapDetector(clocks.monotonic, TOLERANCE_MS);

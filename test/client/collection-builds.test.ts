@@ -33,8 +33,8 @@ test("sorted runs keep expiry, take few commits, and find duplicates in and acro
     );
     // Three runs, whose second needs two commits, and two changes of the definition.
     assert.is(sizes.length, 6);
-    // A commit has at most 512 entries, the definition and the build's position.
-    assert.ok(Math.max(...sizes) <= 514, sizes.join());
+    // A commit has at most 512 entries and the build's position.
+    assert.ok(Math.max(...sizes) <= 513, sizes.join());
     await failure(byCode.build(client), "exists", /Duplicates in all: 3/);
     for (const id of [5, 1100, 1400]) await parcels.delete(client, [id]);
     await byCode.build(client);

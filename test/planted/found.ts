@@ -1,10 +1,11 @@
 /**
  * Bugs that the simulator found (scenarios/regressions/README.md) and its own false alarms, with
- * edits that undo their fixes. `--replay` checks that each schedule still fails with its edits.
+ * edits that undo their fixes. `--replay` checks that the schedule or the unit test of each still
+ * fails with its edits.
  */
 import type { Edit, PlantedBug } from "./bug.ts";
 
-/** `id` is the name of the schedule. */
+/** `id` names the schedule, or the entry in `unit-tests.ts`. */
 const found = (id: string, name: string, scenario: string, ...edits: Edit[]): PlantedBug => ({
   id,
   name,

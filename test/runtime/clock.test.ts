@@ -42,7 +42,7 @@ test("a pause that either clock shows is reported, and neither a wait nor a step
   );
 });
 
-test("a busy thread reads the uptime once a second, and at once after a gap", () => {
+test("a busy thread reads the uptime ten times a second, and at once after a gap", () => {
   let [nowMs, sleptMs, uptimes] = [0, 0, 0];
   const read = clockReader({
     monotonic: () => nowMs,
@@ -51,7 +51,7 @@ test("a busy thread reads the uptime once a second, and at once after a gap", ()
     uptime: () => (uptimes++, nowMs * 1.0005 + sleptMs),
   });
   for (; nowMs < 100_000; nowMs++) assert.is(read().resumedAtMs, -Infinity);
-  assert.is(uptimes, 100);
+  assert.is(uptimes, 1000);
   nowMs += 1;
   assert.is(read().resumedAtMs, -Infinity);
   nowMs += 2;

@@ -41,9 +41,12 @@ interface Entry {
   readonly expiresAtMs: number;
 }
 
-/** A store handles a commit in one piece, so a larger one would delay other callers. */
+/**
+ * A store handles a commit in one piece, so a larger one would delay other callers. A run has at
+ * most one commit for each batch of records, so batches with more entries make larger commits.
+ */
 const COMMIT_BYTES = 64 << 10;
-/** A shorter entry counts as this much, which bounds a commit to 512 of them. */
+/** A shorter entry counts as this much, so `COMMIT_BYTES` holds 512 of them. */
 const MIN_ENTRY_BYTES = 128;
 /** With `COMMIT_BYTES`, this bounds the memory of a run, and the time that its sort takes. */
 const MAX_COMMITS = 64;
