@@ -124,6 +124,22 @@ const RESTORES: typeof backups = {
   requestPath: 1_000_000,
 };
 
+/** The simulator's regions are so small that a snapshot usually arrives at once. */
+const SLOW_SNAPSHOTS = {
+  snapshotGiveUpMs: 1000,
+  regionHeartbeatMs: 200,
+  chunkBytes: 100,
+  "store.load.bulkBytesPerSecond": 300,
+};
+
+test("leaders report slow snapshots while operators move their regions", async () => {
+  const options = { ...QUICK, schedule: { ...QUICK.schedule, settings: SLOW_SNAPSHOTS } };
+  const isReported = (): boolean => sent.isSent.get("RegionHeartbeat.slowSnapshotMs") === true;
+  for (let seed = 1; seed <= MAX_SEEDS && !isReported(); seed++)
+    await run(byName(SCENARIOS, "membership-churn"), seed, options);
+  assert.ok(isReported());
+});
+
 test("every served RPC, and every request field that a server reads, is in a workload", async () => {
   assert.ok(sent.isSent.size > 100);
   const scenarios = [RESTORES, ...SCENARIOS.filter(({ name }) => CALLERS.test(name))].toReversed();
@@ -154,6 +170,7 @@ const SOURCES: Readonly<Record<string, readonly CoveragePoint[]>> = {
   "power-loss": ["torn tail cut", "election lost", "vote refused", "log conflict truncated"],
   "full-disks": ["disk full", "write refused for want of room", "snapshot abandoned"],
   "change-feed": ["commit too early"],
+  "defective-clients": ["scan protected"],
   "range-calls": ["store counts", "store deletes a range"],
   "protocol-transactions": ["commit without a lock", "own rollback met", "deadlock found"],
 };
