@@ -18,8 +18,11 @@ import { newestSnapshot } from "./relied-definitions.ts";
 import { internalsOf } from "./targets.ts";
 import { writerOf } from "./writer.ts";
 
-/** The records and entries of one transaction. A store checks and applies them in one step. */
-const TRANSACTION_KEYS = 4096;
+/**
+ * The records and entries of one transaction. A store checks and applies them in one step, so more
+ * would delay other callers.
+ */
+const TRANSACTION_KEYS = 1536;
 
 /** Returns the number of deleted records. A client uses several transactions. */
 export async function clearRecords(
