@@ -43,7 +43,8 @@ interface Entry {
 
 /**
  * A store handles a commit in one piece, so a larger one would delay other callers. A run begins
- * its transactions first and then reads whole batches, so together they can exceed this by a batch.
+ * its transactions first and then reads whole batches, so each commit can exceed this by its share
+ * of the last batch.
  */
 const COMMIT_BYTES = 64 << 10;
 /** A shorter entry counts as this much, so `COMMIT_BYTES` holds 512 of them. */
