@@ -3,7 +3,7 @@
 //
 //   node examples/overdraft.mjs snapshot    finds write skew, shrinks it, and exits with 1
 //   node examples/overdraft.mjs             passes, with the default isolation
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ClientError, codecs, subspace } from "rutile/client";
 import { simulate } from "rutile/sim";
 import { arbitraryScenario, shrinkFaults } from "rutile/sim/fast-check";

@@ -4,7 +4,7 @@
 //   node examples/payments.mjs        passes
 //   node examples/payments.mjs BUG    finds one of the bugs below, explains it, and exits with 1
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ClientError, codecs, subspace } from "rutile/client";
 import { simulate } from "rutile/sim";
 import { arbitraryScenario, shrinkFaults } from "rutile/sim/fast-check";

@@ -25,7 +25,7 @@ async function include(module, libraries) {
     banner: { js: libraries.map(licenseOf).join("\n") },
     bundle: true,
     format: "esm",
-    target: "es2023",
+    target: "es2025",
     plugins: [onlyLibraries],
     logLevel: "warning",
     write: false,

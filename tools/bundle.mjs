@@ -213,7 +213,7 @@ const { outputFiles } = await build({
   packages: "external",
   format: "esm",
   platform: "node",
-  target: "es2023",
+  target: "es2025",
   plugins: [{ name: "load", setup }],
   logLevel: "warning",
   // Such as a function of a codec that rutile/embedded does not load.

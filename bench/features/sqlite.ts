@@ -2,29 +2,19 @@
 import assert from "node:assert/strict";
 import { appendFileSync, closeSync, copyFileSync, createReadStream } from "node:fs";
 import { fsyncSync, mkdirSync, openSync } from "node:fs";
-import { createRequire } from "node:module";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import type * as Sqlite from "@photostructure/sqlite";
+import { backup, DatabaseSync, type StatementSync } from "node:sqlite";
 import { batchesOfCsv } from "./csv.ts";
 import { amended, type Id, type Order, schemaOf, type Shape } from "./orders.ts";
 import { AMEND, cellsOf, GET, INCREMENT, INSERT, SCANS, statementsOf, tableOf } from "./sql.ts";
 import { literal, runScript, type Table, type Target } from "./target.ts";
 
-const require = createRequire(import.meta.url);
-
-/** Node 20 has no SQLite of its own. The package has the same interface. */
-const LIBRARY = process.version.startsWith("v20.")
-  ? require.resolve("@photostructure/sqlite")
-  : "node:sqlite";
-const { DatabaseSync, backup } = require(LIBRARY) as typeof Sqlite;
-
 const WRITE_CHARACTERS = 1 << 20;
 
 /** Runs a query with one parameter in a new process, and returns the first cell. */
 export const sqliteProcess = (file: string, text: string, value: Id): Promise<string> =>
-  runScript(`const require = process.getBuiltinModule("module").createRequire(process.execPath);
-    const db = new (require(${literal(LIBRARY)}).DatabaseSync)(${literal(file)});
+  runScript(`const db = new (process.getBuiltinModule("node:sqlite").DatabaseSync)(${literal(file)});
     console.log(Object.values(db.prepare(${literal(text)}).get(${literal(value)}))[0]);`);
 
 const positional = (text: string): string => text.replaceAll(/\$\d+/g, "?");
@@ -35,7 +25,7 @@ function fileOf(target: Target): string {
   return join(target.directory, "orders.sqlite");
 }
 
-function open(target: Target, shape: Shape): Sqlite.DatabaseSyncInstance {
+function open(target: Target, shape: Shape): DatabaseSync {
   const db = new DatabaseSync(fileOf(target));
   // The cache is as large as all of Rutile's default memory.
   db.exec(`PRAGMA busy_timeout = 60000; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;
@@ -53,8 +43,8 @@ export function sqliteTable(target: Target, shape: Shape): Table {
   const db = open(target, shape);
   const schema = schemaOf(shape);
   const parse = (row: unknown): Order => schema.parse(row);
-  const statements = new Map<string, Sqlite.StatementSyncInstance>();
-  const prepared = (text: string): Sqlite.StatementSyncInstance =>
+  const statements = new Map<string, StatementSync>();
+  const prepared = (text: string): StatementSync =>
     statements.get(text) ?? statements.set(text, db.prepare(positional(text))).get(text)!;
   const query = (text: string, ...values: unknown[]): unknown[] => prepared(text).all(...values);
   const transaction = (body: () => unknown): void => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ClientError, type RetryOptions } from "rutile/client";
 import { simulate } from "rutile/sim";
 import { arbitraryScenario } from "rutile/sim/fast-check";

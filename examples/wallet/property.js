@@ -1,6 +1,6 @@
 // The property of the wallet: its servers and workers run unchanged, and the bank is a mock.
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { CALL_FAULT_NAMES, simulate } from "rutile/sim";
 import { arbitraryScenario } from "rutile/sim/fast-check";
 import { balances, list, payments, receipts } from "./db.js";

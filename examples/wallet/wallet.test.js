@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { shrinkFaults } from "rutile/sim/fast-check";
 import { property } from "./property.js";
 

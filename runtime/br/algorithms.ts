@@ -5,12 +5,16 @@ import { randomBytes, subtle } from "node:crypto";
 import { createRequire } from "node:module";
 import type { Crypto, Decompressors } from "../../engine/br/ports.ts";
 
+/** Web Crypto refuses shared memory, in which BR's files never lie. */
+const unshared = (bytes: Uint8Array) => bytes as Uint8Array<ArrayBuffer>;
+
 export const CRYPTO: Crypto = {
-  sha256: async (bytes) => new Uint8Array(await subtle.digest("SHA-256", bytes)),
+  sha256: async (bytes) => new Uint8Array(await subtle.digest("SHA-256", unshared(bytes))),
   async aesCtr({ cipherKey }, counter, bytes) {
     const name = "AES-CTR";
-    const key = await subtle.importKey("raw", cipherKey, name, false, ["encrypt"]);
-    return new Uint8Array(await subtle.encrypt({ name, counter, length: 128 }, key, bytes));
+    const key = await subtle.importKey("raw", unshared(cipherKey), name, false, ["encrypt"]);
+    const parameters = { name, counter: unshared(counter), length: 128 };
+    return new Uint8Array(await subtle.encrypt(parameters, key, unshared(bytes)));
   },
   randomBytes,
 };

@@ -22,7 +22,7 @@ export interface TraceMessage {
   readonly error?: unknown;
 }
 
-const channel = tracingChannel<unknown, TraceMessage>("rutile");
+const channel = tracingChannel<TraceMessage>("rutile");
 const { start, end, asyncStart, asyncEnd, error: failure } = channel;
 const isTraced = (): boolean =>
   start.hasSubscribers ||

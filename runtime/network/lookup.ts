@@ -42,12 +42,12 @@ function start(host: string, hints: number | undefined): Running {
   const sinceMs = nowMs();
   const result = new Promise<Result>((resolve) => {
     dns.lookup(host, { all: true, hints }, (error, addresses) => resolve(error ?? addresses));
-  }).then((found) => {
+  }).then((found): Result => {
     running.delete(host);
     resolved.delete(host);
     if (found instanceof Error) {
       const message = `the DNS lookup of ${host} failed after ${since(sinceMs)}: ${found.message}`;
-      return Object.assign(new Error(message), { code: found.code });
+      return Object.assign(new Error(message), found.code && { code: found.code });
     }
     resolved.set(host, found);
     if (resolved.size > MAX_HOSTS) resolved.delete(resolved.keys().next().value!);

@@ -1,19 +1,16 @@
 /** Reads S3's replies. */
-import sax from "sax";
+import { SAXParser } from "sax";
 
 /** The texts of all elements of that name. A reply that is not XML, or is cut off, has fewer. */
 export function elementsOf(xml: Buffer | string, name: string): string[] {
   const texts: string[] = [];
   let text = "";
-  const parser = sax.parser(true);
-  const handlers: Partial<sax.SAXParser> = {
-    // S3 lists keys with characters that XML 1.0 forbids.
-    onerror: () => void parser.resume(),
-    onopentag: () => (text = ""),
-    ontext: (chunk) => (text += chunk),
-    oncdata: (chunk) => (text += chunk),
-    onclosetag: (closed) => void (closed === name && texts.push(text)),
-  };
-  Object.assign(parser, handlers).write(xml.toString());
+  const parser = new SAXParser(true);
+  // S3 lists keys with characters that XML 1.0 forbids.
+  parser.onerror = () => void parser.resume();
+  parser.onopentag = () => (text = "");
+  parser.ontext = parser.oncdata = (chunk) => (text += chunk);
+  parser.onclosetag = (closed) => void (closed === name && texts.push(text));
+  parser.write(xml.toString());
   return texts;
 }

@@ -170,6 +170,6 @@ export function sample<T>(
   int32: () => number,
   isExtreme: boolean = false,
 ): T {
-  const generator = { next: int32, clone: () => generator, getState: () => [] };
+  const generator = { next: int32, clone: () => generator, getState: () => [], jump: () => {} };
   return arbitrary.generate(new (isExtreme ? ExtremeRandom : Random)(generator), undefined).value;
 }

@@ -2,7 +2,7 @@
  * `rutile/sim/fast-check`: arbitraries for property tests. Separate, so that `rutile/sim` does not
  * need fast-check.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   CALL_FAULT_NAMES,
   FAULT_NAMES,

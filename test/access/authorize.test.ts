@@ -1,5 +1,5 @@
 import { readdirSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { authorize } from "../../engine/access/authorize.ts";
 import { METHOD_CLASSES } from "../../engine/access/methods.ts";

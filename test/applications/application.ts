@@ -1,5 +1,5 @@
 /** The shape of an application under test, and the helpers that all of them use. */
-import type fc from "fast-check";
+import type * as fc from "fast-check";
 import { ClientError } from "../../runtime/client/index.ts";
 import type { SimulatedProcess, Simulation } from "../../simhost/simulation/index.ts";
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { SimulationError } from "../../simhost/simulation/index.ts";
 import { suite } from "../harness.ts";

@@ -1,6 +1,6 @@
 /** Customers hold seats and then pay or cancel. A sweeper cancels holds that are too old. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { codecs, subspace, type Transaction, type TxnClient } from "../../runtime/client/index.ts";
 import { arbitraryScenario } from "../../simhost/simulation/arbitrary.ts";
 import { simulate, type SimulatedProcess } from "../../simhost/simulation/index.ts";

@@ -1,6 +1,6 @@
 /** A user directory in which names and email addresses are unique. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { codecs, subspace, type TxnClient } from "../../runtime/client/index.ts";
 import { arbitraryScenario } from "../../simhost/simulation/arbitrary.ts";
 import { simulate, type SimulatedProcess } from "../../simhost/simulation/index.ts";

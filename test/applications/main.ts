@@ -3,7 +3,7 @@
  * prints how many runs found the bug. With `--correct` it looks for false alarms instead.
  */
 import { Command } from "commander";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { whole } from "../../runtime/cli/numbers.ts";
 import { shrinkFaults } from "../../simhost/simulation/arbitrary.ts";
 import { createTally } from "../clients/tally.ts";

@@ -1,6 +1,6 @@
 /** Payments debit an account, and a relay sends them from an outbox to a bank. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { codecs, subspace, type TxnClient } from "../../runtime/client/index.ts";
 import { arbitraryScenario } from "../../simhost/simulation/arbitrary.ts";
 import { simulate, type SimulatedProcess } from "../../simhost/simulation/index.ts";

@@ -1,6 +1,6 @@
 /** A projector watches the lines of orders, and stores the revenue together with a checkpoint. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   ClientError,
   codecs,

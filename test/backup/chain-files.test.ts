@@ -1,5 +1,5 @@
 /** Merging and comparing data files as bytes, against a model of their rows. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, inRange, Key } from "../../engine/base/bytes.ts";
 import { EVERYWHERE, isEmptyRange, type KeyRange } from "../../engine/base/range.ts";

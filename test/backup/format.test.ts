@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { inRange, Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { EVERYWHERE } from "../../engine/base/range.ts";

@@ -1,5 +1,5 @@
 /** The log of a backup: its format, and what it gives for each time. No cluster takes part. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { sha256 } from "../../runtime/backup/directory.ts";
 import { EMPTY_KEY, inRange, Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";

@@ -1,5 +1,5 @@
 /** Data files that the stores make, and incremental backups that read only the changes. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { below, next, seeded } from "../../engine/base/prng.ts";
 import type { Prng } from "../../engine/base/prng.ts";

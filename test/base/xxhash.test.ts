@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { xxh32 } from "../../engine/base/xxhash.ts";

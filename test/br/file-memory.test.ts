@@ -1,6 +1,6 @@
 /** The memory that the data files of backups and restores take on a store, in virtual time. */
 import { setImmediate as settled } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { hex } from "../../engine/base/bytes.ts";
 import type { Ticket } from "../../engine/base/ids.ts";

@@ -1,6 +1,6 @@
 /** A codec returns what it was given, or refuses it. What is stored stays readable. */
 import { encode } from "@msgpack/msgpack";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { deepStrictEqual } from "node:assert";
 import * as assert from "uvu/assert";
 import { codecs } from "../../runtime/client/index.ts";

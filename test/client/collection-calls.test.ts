@@ -1,5 +1,5 @@
 /** The order and the cost of concurrent calls to a collection, and deletions of all its keys. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import {
   type ClientError,

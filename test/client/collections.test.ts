@@ -1,5 +1,5 @@
 /** The reads and writes of collections, on a simulated cluster. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { z } from "zod";
 import { keyFromBytes } from "../../engine/base/bytes.ts";

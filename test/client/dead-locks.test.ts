@@ -1,5 +1,5 @@
 /** What a client leaves when it is closed or dies, and what that costs the next one. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { connectTxn } from "rutile/client";
 import { simulate } from "rutile/sim";

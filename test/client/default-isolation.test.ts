@@ -1,5 +1,5 @@
 /** What the default isolation, serializable, costs and how it fails. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { Key, keyAfter } from "../../engine/base/bytes.ts";
 import { ReadSet } from "../../engine/client/commit/read-set.ts";

@@ -1,5 +1,5 @@
 /** Transactions that lock in one order do not deadlock, whenever a lost batch reaches its store. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { CANCELLED } from "../../engine/client/transport/call-failures.ts";
 import { Ending, whenAborted } from "../../engine/client/calls/signals.ts";

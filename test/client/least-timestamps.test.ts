@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { MAX_TIMESTAMP, Timestamp } from "../../engine/base/timestamp.ts";
 import { LeastTimestamps } from "../../engine/client/pd/least-timestamps.ts";

@@ -1,5 +1,5 @@
 /** A pessimistic transaction does not write a key that has changed since it read it. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { type Key, keyAfter } from "../../engine/base/bytes.ts";
 import { ReadSet } from "../../engine/client/commit/read-set.ts";

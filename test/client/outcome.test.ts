@@ -1,5 +1,5 @@
 /** `outcome` tells what became of a commit, wherever its connection broke. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { MAX_TIMESTAMP } from "../../engine/base/timestamp.ts";
 import { Backoff } from "../../engine/client/calls/backoff.ts";

@@ -1,5 +1,5 @@
 /** What a transaction may count on of the keys that it has written itself. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import type { Transaction } from "../../engine/client/txn/transaction.ts";
 import { suite } from "../harness.ts";

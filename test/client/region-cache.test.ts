@@ -1,5 +1,5 @@
 /** The client's cache of regions, against a list of the regions that nothing has replaced. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, Key } from "../../engine/base/bytes.ts";
 import { RegionCache } from "../../engine/client/routing/regions.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { TxnClient } from "../../engine/client/txn/txn-client.ts";
 import { valuesOf } from "../../sim/workloads/calls.ts";

@@ -1,7 +1,7 @@
 /** Generates the same schemas in Zod, Valibot and ArkType, and inputs for them. */
 import { createHash } from "node:crypto";
 import { type } from "arktype";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as v from "valibot";
 import { z } from "zod";
 import type { StandardSchema } from "../../runtime/client/index.ts";

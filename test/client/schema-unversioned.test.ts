@@ -2,7 +2,7 @@
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import { mock } from "node:test";
 import { type } from "arktype";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import * as v from "valibot";
 import { z } from "zod";

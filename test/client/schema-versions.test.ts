@@ -1,6 +1,6 @@
 /** A subspace with a version converts old values only as it states, and refuses later ones. */
 import { deepStrictEqual, rejects, throws } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { z } from "zod";
 import { codecs, subspace, type SubspaceOptions } from "../../runtime/client/index.ts";

@@ -1,7 +1,7 @@
 /** Writes of instances, and of values that a transform changes in place. */
 import { deepStrictEqual, rejects } from "node:assert/strict";
 import { type } from "arktype";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { z } from "zod";
 import { codecs, subspace } from "../../runtime/client/index.ts";

@@ -1,5 +1,5 @@
 import { getEventListeners } from "node:events";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { Backoff } from "../../engine/client/calls/backoff.ts";
 import { mapConcurrently } from "../../engine/client/routing/batches.ts";

@@ -1,5 +1,5 @@
 /** The indexes of a feed's spans agree with a pass over all spans. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, inRange, type Key } from "../../engine/base/bytes.ts";
 import { EVERYWHERE } from "../../engine/base/range.ts";

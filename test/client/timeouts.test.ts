@@ -1,5 +1,5 @@
 /** `timeoutMs` covers all attempts of a `put` or `delete`, and the removal of its locks. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import type { Ports, Transport } from "../../engine/client/ports.ts";
 import { KeyError, PrewriteResponse, WriteConflict } from "../../engine/protocol/gen/kvrpcpb.ts";

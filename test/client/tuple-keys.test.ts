@@ -1,6 +1,6 @@
 /** Typed keys have the bytes of `fdb-tuple`, and no other bytes are taken for a key. */
 import { deepStrictEqual } from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pack, type TupleItem, unpack } from "fdb-tuple";
 import * as assert from "uvu/assert";
 import { codecs, subspace } from "../../runtime/client/typed/index.ts";

@@ -1,5 +1,5 @@
 /** Generates typed keys, with the edges of each encoding. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { KeyPart, KeyPartTypes } from "../../runtime/client/index.ts";
 
 type ElementType = keyof KeyPartTypes;

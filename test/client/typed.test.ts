@@ -1,5 +1,5 @@
 /** Tuple keys, codecs, subspaces, and the calls that save a transaction. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { compareBytes, hex } from "../../engine/base/bytes.ts";
 import { ClientError, codecs, subspace } from "../../runtime/client/index.ts";

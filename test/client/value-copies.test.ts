@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { bytesOf, ValueCopies } from "../../engine/client/bytes.ts";
 import { suite } from "../harness.ts";

@@ -1,5 +1,5 @@
 /** Ending the iterator of a watch ends the watch, whatever it is waiting for. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { Backoff } from "../../engine/client/calls/backoff.ts";
 import type { Transport } from "../../engine/client/ports.ts";

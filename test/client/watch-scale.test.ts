@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { Heap } from "../../engine/base/heap.ts";
 import { TxnClient } from "../../engine/client/txn/txn-client.ts";

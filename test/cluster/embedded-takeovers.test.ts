@@ -4,7 +4,7 @@
  */
 import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { scratch, using } from "../embedded/databases.ts";
 import { SharingProcess } from "../embedded/sharing-processes.ts";

@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Ticket } from "../../engine/base/ids.ts";
 import type { DiskOperation } from "../../engine/storage/disk.ts";
 import { SimulatedDisk } from "../../sim/disk/disk.ts";

@@ -1,6 +1,6 @@
 import { tmpdir } from "node:os";
 import { statfsSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { spaceAt } from "../../runtime/files/space.ts";
 import { suite } from "../harness.ts";

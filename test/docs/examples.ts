@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { afterRun } from "../harness.ts";
 import { ROOT, read } from "./pages.ts";
 
-const COMPILE = ["--ignoreConfig", "--strict", "--skipLibCheck", "--lib", "es2023"];
-const TARGET = ["--target", "es2023", "--module", "nodenext", "--types", "node"];
+const COMPILE = ["--ignoreConfig", "--strict", "--skipLibCheck", "--lib", "es2025"];
+const TARGET = ["--target", "es2025", "--module", "nodenext", "--types", "node"];
 
 export function blocksOf(page: string, language: string): readonly string[] {
   const fence = new RegExp(`^\`\`\`${language}\\n([^]*?)^\`\`\`$`, "gm");

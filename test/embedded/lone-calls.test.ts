@@ -1,6 +1,6 @@
 /** A guest's lone calls, which the owner answers between its steps. */
 import { pathToFileURL } from "node:url";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { type Release, releasedCli } from "../../bench/released.ts";
 import { type Database, open } from "../../runtime/embedded/index.ts";

@@ -3,7 +3,7 @@
  * removals.
  */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { unreachable } from "../../engine/base/assert.ts";
 import * as ownership from "../../runtime/embedded/shared/ownership.ts";
 import { suite } from "../harness.ts";

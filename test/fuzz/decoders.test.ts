@@ -1,5 +1,5 @@
 /** A decoder refuses damaged bytes with a reason, or returns a value that survives encoding. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { createWire } from "../../engine/base/wire.ts";
 import { decodeMessage, encodeMessage } from "../../engine/placement/index.ts";

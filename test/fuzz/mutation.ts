@@ -1,5 +1,5 @@
 /** Seeded mutation of valid input. `FC_SEED` and `FC_RUNS` search elsewhere, and longer. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 export const fuzzOptions = (runs: number): { numRuns: number; includeErrorInReport: true } => ({
   numRuns: Number(process.env["FC_RUNS"] ?? runs),

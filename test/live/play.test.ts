@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { type UserAction, describeUserAction } from "../../sim/frontends/live/user-action.ts";
 import { faultsAfter, activeFaultsAt } from "../../sim/frontends/live/active-faults.ts";

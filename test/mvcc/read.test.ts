@@ -1,5 +1,5 @@
 /** The results of reads, checked against a list of the writes, and their cost. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP, Timestamp } from "../../engine/base/timestamp.ts";

@@ -1,5 +1,5 @@
 /** The encoding of records, byte by byte. A change here changes the on-disk format. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { type Key, hex } from "../../engine/base/bytes.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";

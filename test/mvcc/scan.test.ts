@@ -1,7 +1,7 @@
 /**
  * Scans of ranges with locks, checked against point reads, and the bounds of their lock cursors.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key, keyAfter } from "../../engine/base/bytes.ts";
 import { answerRead } from "../../engine/mvcc/calls.ts";

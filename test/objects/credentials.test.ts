@@ -4,7 +4,7 @@ import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { fromIni, fromNodeProviderChain } from "@aws-sdk/credential-providers";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { currentCredentials } from "../../runtime/objects/credentials.ts";
 import type { S3Credentials } from "../../runtime/objects/storage.ts";

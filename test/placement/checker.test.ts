@@ -1,5 +1,5 @@
 /** The repairs of a region under one rule. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import type { StoreHealth } from "../../engine/placement/schedule/cluster/health.ts";
 import { isLearner, isVoter } from "../../engine/placement/catalog/peer.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { hex } from "../../engine/base/bytes.ts";
 import { PeerId } from "../../engine/base/ids.ts";

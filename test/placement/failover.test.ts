@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { createWire } from "../../engine/base/wire.ts";
 import { catalogOf, isLeader, regions } from "../../engine/placement/index.ts";

@@ -1,5 +1,5 @@
 /** A region that survives the loss of any zone before and after a change also does so during it. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import type { RegionInfo } from "../../engine/placement/catalog/registry.ts";
 import { DEFAULT_RULE, type RuleSet, ruleSetOf } from "../../engine/placement/policy/rules.ts";

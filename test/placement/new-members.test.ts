@@ -1,6 +1,6 @@
 /** Stores and clients that were started with the first member's address follow it to its heir. */
 import { setImmediate as drain } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { PeerId } from "../../engine/base/ids.ts";
 import { Backoff } from "../../engine/client/calls/backoff.ts";

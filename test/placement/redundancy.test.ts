@@ -1,5 +1,5 @@
 /** The check before a change that lowers redundancy, with generated clusters and faults. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { equal, is, match, ok } from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { NODE_LABEL } from "../../engine/base/node-labels.ts";

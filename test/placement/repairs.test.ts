@@ -1,5 +1,5 @@
 /** What `--wait` is told: whether the rules are satisfied, and why a region is not repaired. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { is, match } from "uvu/assert";
 import { Model } from "./model.ts";
 import { isReplicated } from "../../engine/placement/admin/region-queries.ts";

@@ -2,7 +2,7 @@
  * Values expire by timestamps, so these must never gain on true time. Generated runs have slow
  * disks, restarts with other window lengths, stopped members, and one wrong clock of three.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { isLeader } from "../../engine/placement/index.ts";
 import { suite } from "../harness.ts";

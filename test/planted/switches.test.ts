@@ -1,5 +1,5 @@
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
 import { changesOf, withChanges } from "./changes.ts";

@@ -2,7 +2,7 @@
  * Every message of `engine/protocol/proto` twice: our codec, and the same type in protobufjs, which
  * reads the files at run time and shares nothing with ours but them. And arbitrary values for both.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Arbitrary } from "fast-check";
 import protobuf from "protobufjs";
 import type { MessageCodec } from "../../engine/protocol/codec.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { equal, is } from "uvu/assert";
 import { hex } from "../../engine/base/bytes.ts";
 import { LogIndex, PeerId, Term, Ticket } from "../../engine/base/ids.ts";

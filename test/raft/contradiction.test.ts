@@ -1,5 +1,5 @@
 /** Members whose directories were restored or cloned, and other well-formed but wrong messages. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { equal, is, ok } from "uvu/assert";
 import { LogIndex, Term } from "../../engine/base/ids.ts";
 import { termAt } from "../../engine/raft/log.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { equal, is, throws } from "uvu/assert";
 import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
 import { LogIndex, Term } from "../../engine/base/ids.ts";

@@ -1,5 +1,5 @@
 /** Raft messages that decode, with small terms and indexes that follow no protocol. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EMPTY_BYTES } from "../../engine/base/bytes.ts";
 import { LogIndex, Term, Ticket } from "../../engine/base/ids.ts";
 import type { Entry, RaftMessage } from "../../engine/raft/types.ts";

@@ -149,7 +149,7 @@ console.log(String((await simulate(get, { faults: [] })).value));
 );
 
 const PROPERTY = `
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { simulate } from "rutile/sim";
 import { arbitraryScenario, shrinkFaults } from "rutile/sim/fast-check";
 
@@ -339,7 +339,7 @@ async function testWallet(): Promise<void> {
   const worker = join(cwd, "worker.js");
   writeFileSync(worker, readFileSync(worker, "utf8").replace('"idempotency-key"', '"reference"'));
   const hunt = `
-    import fc from "fast-check";
+    import * as fc from "fast-check";
     import { property } from "./wallet/property.js";
     console.error = () => {};
     const { errorInstance } = await fc.check(property, { seed: 1, endOnFailure: true });

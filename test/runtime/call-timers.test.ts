@@ -1,6 +1,6 @@
 /** The timers and the gathering of a client's calls. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { CallGathering } from "../../runtime/client/call-gathering.ts";
 import { CallTimers } from "../../runtime/client/call-timers.ts";

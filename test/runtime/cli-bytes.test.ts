@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { formatBytes, parseBytes } from "../../admin/cli/bytes.ts";
 import { connectionOf } from "../../admin/cli/connection.ts";

@@ -1,6 +1,6 @@
 /** The JSON in which `ctl` shows and takes the records of a collection loses nothing. */
 import { type } from "arktype";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import * as v from "valibot";
 import { z } from "zod";

@@ -1,5 +1,5 @@
 /** What `rutile ctl --decode` shows. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { z } from "zod";
 import { showValue, valueText } from "../../admin/ctl/live/values.ts";

@@ -1,5 +1,5 @@
 /** The dashboard's replies, from the real placement core with modelled stores. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { borderAt, Model } from "../placement/model.ts";
 import { EMPTY_KEY, hex, Key } from "../../engine/base/bytes.ts";

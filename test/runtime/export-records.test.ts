@@ -1,6 +1,6 @@
 /** Tuple keys on the command line, and the lines of `ctl export`. */
 import { Readable } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pack } from "fdb-tuple";
 import * as assert from "uvu/assert";
 import { formatKey, parseKey } from "../../admin/cli/keys.ts";

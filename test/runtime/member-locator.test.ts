@@ -1,5 +1,5 @@
 /** PD members find each other at new addresses. The network is a map from URLs to members. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { PeerId } from "../../engine/base/ids.ts";
 import { addressOf, type MemberPeer } from "../../engine/placement/catalog/peers.ts";

@@ -1,5 +1,5 @@
 /** The laws of admission control (docs/design/030-overload.md), before a model of a store. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { CommandPri, type PrewriteRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { AdmissionQueue } from "../../engine/service/admission/queue.ts";

@@ -1,5 +1,5 @@
 /** That each decision draws by itself: leaving some out moves none of the others. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { decisionsOf, drawsOf, seededDraws } from "../../sim/base/decisions/decisions.ts";
 import { drawnNames, WHOLE } from "../../sim/base/decisions/schedule.ts";

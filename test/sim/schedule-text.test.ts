@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { decodeSchedule, type ScheduleFile } from "../../sim/runs/schedule-file.ts";
 import { scheduleText } from "../../sim/runs/schedule-text/write.ts";

@@ -1,5 +1,5 @@
 /** That shrinking finds what is needed, whatever the workers do. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { type Job, lostJob, type Summary, type Workers } from "../../sim/frontends/cli.ts";
 import { type Schedule, WHOLE } from "../../sim/base/decisions/schedule.ts";

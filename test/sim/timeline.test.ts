@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { setImmediate as turnOfTheLoop } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { SCENARIOS } from "../../scenarios/index.ts";

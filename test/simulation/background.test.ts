@@ -1,6 +1,6 @@
 import { Readable } from "node:stream";
 import timers from "node:timers";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { type Snapshot } from "rutile/client";
 import { simulate, type SimulatedProcess, type Simulation } from "rutile/sim";

@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { connectTxn } from "rutile/client";
 import { open } from "rutile/embedded";
 import {

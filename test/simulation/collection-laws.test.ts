@@ -3,7 +3,7 @@
  * and drops run under faults. The model computes the entries from the stored bytes of the records.
  * `COLLECTION_RUNS` sets the number of runs.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { keyFromBytes } from "../../engine/base/bytes.ts";
 import {

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { blocksOf, promisedBy, runNode } from "../docs/examples.ts";
 import { suite } from "../harness.ts";
 import { neverOversold } from "./guide/oversell.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { codecs, simulate, subspace } from "rutile/sim";
 import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";

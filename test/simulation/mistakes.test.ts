@@ -1,6 +1,6 @@
 /** The manual's recipe finds each mistake, and passes its correction. `RUNS` sets those runs. */
 import * as assert from "uvu/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { CALL_FAULT_NAMES, Coverage, simulate } from "rutile/sim";
 import { arbitraryScenario } from "rutile/sim/fast-check";
 import { suite } from "../harness.ts";

@@ -14,7 +14,7 @@ function runScript(text: string): { stdout: string; stderr: string } {
   const script = `
     let seconds = 0;
     process.uptime = () => seconds;
-    const { default: fc } = await ${importOf("fast-check")};
+    const fc = await ${importOf("fast-check")};
     const { simulate } = await ${importOf("rutile/sim")};
     const write = (key) => simulate(async ({ txn }) => {
       seconds += 4;

@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ClientError, FAULT_NAMES, type FaultName, simulate, type Simulation } from "rutile/sim";
 import { arbitraryScenario } from "rutile/sim/fast-check";
 import { suite } from "../harness.ts";

@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isDeepStrictEqual } from "node:util";
 import { LogIndex, RegionId } from "../../engine/base/ids.ts";
 import type { Ticket } from "../../engine/base/ids.ts";

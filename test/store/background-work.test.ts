@@ -1,5 +1,5 @@
 /** Background work follows what has changed, and not the size of the store. All is counted. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { composeTimestamp } from "../../engine/base/timestamp.ts";

@@ -1,5 +1,5 @@
 /** The data files that a store makes for a backup, against a model of its keys. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { EVERYWHERE } from "../../engine/base/range.ts";

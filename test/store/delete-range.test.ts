@@ -1,5 +1,5 @@
 /** What a `KvDeleteRange` costs, and what it leaves for repeated calls and imports. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { Key } from "../../engine/base/bytes.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";

@@ -1,5 +1,5 @@
 /** Scans skip ranges of deleted keys: with the same results, and at a cost that does not grow. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { Ticket } from "../../engine/base/ids.ts";

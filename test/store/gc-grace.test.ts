@@ -1,5 +1,5 @@
 /** Stores give clients time to learn of a safe point. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
 import { suite } from "../harness.ts";

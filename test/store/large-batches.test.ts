@@ -1,5 +1,5 @@
 /** Transactions of many keys, which fill a memtable far enough for it to save work on them. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import * as tree from "../../engine/base/tree.ts";

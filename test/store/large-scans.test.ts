@@ -1,5 +1,5 @@
 /** Scans of TiKV's clients, which take a region's pairs in one reply. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import type { Key } from "../../engine/base/bytes.ts";
 import { RawScanRequest, type RawScanResponse } from "../../engine/protocol/gen/kvrpcpb.ts";

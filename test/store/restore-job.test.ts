@@ -1,5 +1,5 @@
 /** The job that turns a backup's data files into tables. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { concatBytes, EMPTY_KEY, hex, inRange, Key } from "../../engine/base/bytes.ts";
 import { EVERYWHERE, isEmptyRange } from "../../engine/base/range.ts";

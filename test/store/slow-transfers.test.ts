@@ -1,5 +1,5 @@
 /** Snapshots and ingestions whose receivers have slow disks or slow links. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import type { Ticket } from "../../engine/base/ids.ts";

@@ -1,6 +1,6 @@
 /** How much a store lets in when it is behind, and what it tells those it sends away. */
 import * as assert from "uvu/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Key } from "../../engine/base/bytes.ts";
 import type { Ticket } from "../../engine/base/ids.ts";
 import {

@@ -1,6 +1,6 @@
 /** Stores that get wrong messages or answers, or that cannot make progress. */
 import { encode } from "@msgpack/msgpack";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { equal, is, match, ok } from "uvu/assert";
 import { idKey } from "../../engine/base/big-endian.ts";
 import { Key } from "../../engine/base/bytes.ts";

@@ -1,6 +1,6 @@
 /** The picture and the debugger show a run in the terms of the application. */
 import { setImmediate as drain } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { debuggerOf } from "../../sim/frontends/debug/branches.ts";
 import { answer } from "../../sim/frontends/debug/commands.ts";

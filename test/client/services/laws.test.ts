@@ -1,5 +1,5 @@
 /** Each law runs on fixed inputs, and on some that `FC_SEED` generates. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { pause } from "../../../sim/kernel/machines/process.ts";
 import { leadingStore } from "../../store/failover/cluster.ts";

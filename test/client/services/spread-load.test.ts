@@ -2,7 +2,7 @@
  * Calls below the capacity succeed, with more regions and clients than the simulator can afford. A
  * mock store serves its requests in order, also those whose callers have left.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { Ending } from "../../../engine/client/calls/signals.ts";
 import type { Transport } from "../../../engine/client/ports.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { compareBytes, hex } from "../../../engine/base/bytes.ts";
 import { collationOf } from "../../../engine/coprocessor/text/collation.ts";

@@ -2,7 +2,7 @@
  * The fields that ordinary rows use, in four libraries of schemas, and valid and invalid inputs.
  */
 import { type } from "arktype";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as v from "valibot";
 import { z } from "zod";
 import { z as z3 } from "zod/v3";

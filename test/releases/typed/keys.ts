@@ -1,5 +1,5 @@
 /** Packs generated keys, and unpacks them whole and damaged. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { anyElement, anyTypes, ELEMENTS, withDamage } from "../../client/tuple-keys.ts";
 import type { Program } from "../build.ts";
 import { latin1, observe, shown } from "./observing.ts";

@@ -1,5 +1,5 @@
 /** Typed reads of a database: through wrappers, with conflicts, and with the buffers of values. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Program } from "../build.ts";
 import { observe, shown } from "./observing.ts";
 

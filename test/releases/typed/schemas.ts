@@ -1,5 +1,5 @@
 /** Generates the schemas of rows, and their inputs. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as v from "valibot";
 import { z } from "zod";
 import { z as z3 } from "zod/v3";

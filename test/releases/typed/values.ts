@@ -1,5 +1,5 @@
 /** The stored bytes, results, errors and warnings of generated values and schemas. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Program } from "../build.ts";
 import { latin1, observe, shown } from "./observing.ts";
 import { anyValue, LIBRARIES, schemaOf } from "./fields.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { DEFAULT_BATCH, SCENARIOS } from "../../../scenarios/index.ts";
 import { YIELDS } from "../../../scenarios/yields.ts";

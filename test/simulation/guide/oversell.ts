@@ -1,5 +1,5 @@
 /** What must hold of the service, whatever happens around it. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Snapshot } from "rutile/client";
 import { simulate, type SimulatedProcess, type Simulation } from "rutile/sim";
 import { arbitraryScenario } from "rutile/sim/fast-check";

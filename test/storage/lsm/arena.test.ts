@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { Key } from "../../../engine/base/bytes.ts";
 import { entryAt, keep, keptBytes, newArena } from "../../../engine/storage/lsm/memtable/arena.ts";

@@ -1,5 +1,5 @@
 /** What spares work for each row of a load must not change any result. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, Key } from "../../../engine/base/bytes.ts";
 import { NO_KEYSPACE_SAFE_POINTS } from "../../../engine/base/keyspace.ts";

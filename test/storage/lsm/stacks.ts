@@ -2,7 +2,7 @@
  * Arbitrary stacks of sources, with a reference model: the map that results from applying the
  * sources from oldest to newest.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EMPTY_KEY, inRange } from "../../../engine/base/bytes.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";

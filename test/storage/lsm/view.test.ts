@@ -1,5 +1,5 @@
 /** Long because the model tests and the examples of views share their fixtures. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, Key, inRange, keyAfter, prefixEnd } from "../../../engine/base/bytes.ts";
 import * as tree from "../../../engine/base/tree.ts";

@@ -1,5 +1,5 @@
 /** Corruption of a table is reported, and corrupt bytes are never returned as data. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, Key, keyAfter, keyToBytes } from "../../../engine/base/bytes.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";

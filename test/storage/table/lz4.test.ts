@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { Key, hex, keyToBytes } from "../../../engine/base/bytes.ts";
 import { Lz4Compressor, lz4Bound, lz4Decompress } from "../../../engine/storage/table/lz4.ts";

@@ -1,5 +1,5 @@
 /** Tables with valid checksums and invalid contents, as a faulty writer would produce them. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, Key, concatBytes, hex } from "../../../engine/base/bytes.ts";
 import { crc32 } from "../../../engine/base/checksum.ts";

@@ -1,5 +1,5 @@
 /** Reads return what was written, with any options and any cache size. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, Key } from "../../../engine/base/bytes.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";

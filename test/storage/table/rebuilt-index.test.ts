@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { EMPTY_KEY, inRange, Key } from "../../../engine/base/bytes.ts";
 import { renumbered } from "../../../engine/region/transfer.ts";

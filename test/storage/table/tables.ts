@@ -1,5 +1,5 @@
 /** In-memory tables and generators for the table tests. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { concatBytes } from "../../../engine/base/bytes.ts";

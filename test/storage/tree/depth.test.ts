@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { depthOf } from "../../../engine/storage/lsm/compaction/debt.ts";
 import { suite } from "../../harness.ts";
 import { meta } from "../records.ts";

@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EMPTY_KEY, Key, keyAfter } from "../../../engine/base/bytes.ts";
 import { crc32 } from "../../../engine/base/checksum.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";

@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EMPTY_KEY, Key } from "../../../engine/base/bytes.ts";
 import { crosses } from "../../../engine/storage/lsm/excise.ts";
 import type { CompactionJob, Job, JobResult } from "../../../engine/storage/lsm/types.ts";

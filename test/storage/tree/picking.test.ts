@@ -1,5 +1,5 @@
 import * as assert from "uvu/assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EMPTY_KEY, Key } from "../../../engine/base/bytes.ts";
 import { noFacts } from "../../../engine/storage/lsm/manifest/edit.ts";
 import { nextCompaction } from "../../../engine/storage/lsm/compaction/picking.ts";

@@ -1,5 +1,5 @@
 /** Compactions are proportional to what was flushed. Only metadata are merged here. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import * as idMap from "../../../engine/base/id-map.ts";
 import { UncompressedBytes } from "../../../engine/base/sizes.ts";
