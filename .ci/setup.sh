@@ -14,23 +14,14 @@ accept_paths "$caller" || exit 2
 PATH=$PATH:/usr/sbin:/sbin
 # The compiler, the bundler, the linter and several servers are Go programs. They collect less often.
 export GOGC=400 GOMEMLIMIT=4GiB
-# The tests start hundreds of processes. From Node 22 on, they share the compiled code of modules.
+# The tests start hundreds of processes. They share the compiled code of modules.
 export NODE_COMPILE_CACHE=$work/compile-cache
 [[ -z ${RECORD_CPU_TIMES:-} ]] || export CPU_TIMES_LOG=$work/cpu-times
 seed=${SEED:-$(<.ci/seed)}
 [[ $seed =~ ^[0-9]{1,15}$ ]] || { echo "# SEED must be a whole number, not \"$seed\"" && exit 2; }
 export FC_SEED=${FC_SEED:-$seed}
 
-# test/nodes/main.ts finds the installed versions of Node in this directory too.
-export NODE_VERSIONS_DIR=$work/node
-version_of() { grep "^$1\." .ci/node-versions; }
-node_of() { echo "$NODE_VERSIONS_DIR/$(version_of "$1")/node_modules/node/bin/node"; }
-# The slow groups run on Node 24, which is the image's version and needs less CPU than Node 20.
-node24=$(node_of 24)
-export node24
-
 # What `install_all` installs. An entry of `debian` is a program and its package.
-node_lines=(24)
 debian=(etcd:etcd-server etcdctl:etcd-client ip:iproute2 nft:nftables promtool:prometheus
   sst_dump:rocksdb-tools)
 conda=()
@@ -59,14 +50,6 @@ install_debian() {
     DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@" >/dev/null
 }
 
-install_nodes() {
-  local line version
-  for line in "$@"; do
-    version=$(version_of "$line")
-    npm install --prefix "$NODE_VERSIONS_DIR/$version" --no-save --no-audit --no-fund "node@$version" || return
-  done
-}
-
 install_all() {
   local need missing=() TIMEFORMAT='# installation: %0R s, and %0U + %0S CPU-s'
   for need in "${debian[@]}"; do
@@ -75,13 +58,12 @@ install_all() {
   [[ ${#missing[@]} -eq 0 ]] || start_install install_debian "${missing[@]}"
   [[ ${#conda[@]} -eq 0 ]] ||
     start_install micromamba create -y -q -p "$work/conda" --override-channels -c conda-forge "${conda[@]}"
-  start_install install_nodes "${node_lines[@]}"
   start_install npm ci --no-audit --no-fund
   { time await_installs; } 2>"$work/installation" && require "${debian[@]%:*}" "$SEAWEEDFS" || exit 1
   export ETCD=${ETCD:-$(command -v etcd)} ETCDCTL=${ETCDCTL:-$(command -v etcdctl)}
 }
 
-lint() { PATH=${node24%/*}:$PATH nice -n 15 npm run -s lint && echo "1 passed, 0 failed"; }
+lint() { nice -n 15 npm run -s lint && echo "1 passed, 0 failed"; }
 
 finish() {
   [[ -z ${RECORD_CPU_TIMES:-} ]] || node dist/test/main.js "--record=$CPU_TIMES_LOG"

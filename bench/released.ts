@@ -1,7 +1,7 @@
 /** Releases and other commits of Rutile, built, for upgrade tests and comparisons. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
-import { renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildSync } from "esbuild";
@@ -75,8 +75,8 @@ export function builtCli(commit: string): string | undefined {
 }
 
 /**
- * A checkout of a release or a commit after its own `npm run build`. That takes longer than
- * `builtCli`, but gives the libraries and the start of processes that users have.
+ * A checkout of a release or a commit after its own `npm ci`, which builds it. That takes longer
+ * than `builtCli`, but gives the libraries and the start of processes that users have.
  */
 export function packagedCheckout(name: string): string | undefined {
   const release = Object.hasOwn(RELEASES, name) ? RELEASES[name as Release] : undefined;
@@ -86,8 +86,7 @@ export function packagedCheckout(name: string): string | undefined {
   if (commit === undefined) return undefined;
   return builtOnce(commit, `${commit}-packaged`, (cwd) => {
     console.error(`building ${name}`);
-    symlinkSync(join(ROOT, "node_modules"), join(cwd, "node_modules"));
-    execFileSync("npm", ["run", "-s", "build"], { cwd, stdio: ["ignore", 2, 2] });
+    execFileSync("npm", ["ci", "--no-audit", "--no-fund"], { cwd, stdio: ["ignore", 2, 2] });
     return cwd;
   });
 }

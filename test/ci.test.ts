@@ -189,8 +189,9 @@ test("a resumed check repeats only the failed steps, and only on the same inputs
  * file `ran`, and does `$SLOW` in the first shard of the scenarios.
  */
 function withBatches(script: string): string[] {
-  const stubs = `install_all() { touch "$work/installation"; SECONDS=\${BEGIN:-0}; }; node24=./node`;
+  const stubs = `install_all() { touch "$work/installation"; SECONDS=\${BEGIN:-0}; }; PATH=$PWD:$PATH`;
   const node = `#!/bin/bash
+    [[ $1 == dist/* ]] || exec "${process.execPath}" "$@"
     echo "$*" >>ran; [[ $* != *scenarios*" 0/"* ]] || eval "$SLOW"; echo "1 passed, 0 failed"`;
   const { stdout } = bash(
     `cd "$work"; git init -q; cp -r "\${0%/*}" .ci; printf '.checks\\nran\\n' >.gitignore

@@ -12,7 +12,8 @@ const test = suite("the test runner");
 const NESTED = process.env["RUTILE_NESTED_TEST"];
 if (NESTED === "waits") await new Promise(() => setInterval(() => undefined, 1000));
 if (NESTED === "blocks") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
-if (NESTED !== undefined) console.log(`sample ${fc.sample(fc.nat(), 20).join()}`);
+if (NESTED !== undefined)
+  console.log(`sample ${(await fc.sample(fc.nat(), { numRuns: 20 })).join()}`);
 
 function runNested(variables: Record<string, string> = {}, ...filters: readonly string[]) {
   if (NESTED !== undefined) skip("nested run");
@@ -23,10 +24,11 @@ function runNested(variables: Record<string, string> = {}, ...filters: readonly 
   return { status: run.status, output: run.stdout + run.stderr };
 }
 
-test("property tests take the printed seed", () => {
+test("property tests take the printed seed", async () => {
   const { output } = runNested({ FC_SEED: "77" });
   assert.match(output, "FC_SEED=77");
-  assert.match(output, `sample ${fc.sample(fc.nat(), { seed: 77, numRuns: 20 }).join()}`);
+  const sample = await fc.sample(fc.nat(), { seed: 77, numRuns: 20 });
+  assert.match(output, `sample ${sample.join()}`);
 });
 
 test("a file that waits for ever or blocks its thread fails, and is named", () => {

@@ -3,7 +3,8 @@ import { COLUMNS, type IdRange, type Order, type Shape } from "./orders.ts";
 import { type Awaitable, PAGE_ROWS, type ScanOrder, type Table } from "./target.ts";
 
 /** Runs a prepared statement. Its parameters are `$1`, `$2` and so on, each once and in order. */
-export type Query = (text: string, ...values: unknown[]) => Awaitable<readonly unknown[]>;
+export type Cell = number | string;
+export type Query = (text: string, ...values: Cell[]) => Awaitable<readonly unknown[]>;
 
 type Statements = Pick<
   Table,
@@ -38,7 +39,7 @@ export const tableOf = ({ key }: Shape): string =>
     customer INTEGER, placed BIGINT, status TEXT, cents INTEGER, note TEXT);
   CREATE INDEX IF NOT EXISTS by_customer ON orders (customer, placed)`;
 
-export const cellsOf = (order: Order): unknown[] => COLUMNS.map((name) => order[name]);
+export const cellsOf = (order: Order): Cell[] => COLUMNS.map((name) => order[name]);
 
 /** SQLite pays for no promise. */
 const then = <T, U>(value: Awaitable<T>, next: (value: T) => U): Awaitable<U> =>
@@ -46,11 +47,11 @@ const then = <T, U>(value: Awaitable<T>, next: (value: T) => U): Awaitable<U> =>
 
 /** `parse` is the schema, which a collection also runs for each row. */
 export function statementsOf(query: Query, parse: (row: unknown) => Order): Statements {
-  const all = (text: string, ...values: unknown[]): Awaitable<Order[]> =>
+  const all = (text: string, ...values: Cell[]): Awaitable<Order[]> =>
     then(query(text, ...values), (rows) => rows.map(parse));
-  const one = (text: string, value: unknown): Awaitable<Order | undefined> =>
+  const one = (text: string, value: Cell): Awaitable<Order | undefined> =>
     then(query(text, value), ([row]) => (row === undefined ? undefined : parse(row)));
-  const count = (where: string, ...values: unknown[]): Awaitable<number> =>
+  const count = (where: string, ...values: Cell[]): Awaitable<number> =>
     then(
       query(`SELECT count(*) AS n FROM orders ${where}`, ...values),
       ([row]) => (row as { n: number }).n,

@@ -7,7 +7,8 @@ import { createInterface } from "node:readline";
 import { backup, DatabaseSync, type StatementSync } from "node:sqlite";
 import { batchesOfCsv } from "./csv.ts";
 import { amended, type Id, type Order, schemaOf, type Shape } from "./orders.ts";
-import { AMEND, cellsOf, GET, INCREMENT, INSERT, SCANS, statementsOf, tableOf } from "./sql.ts";
+import { AMEND, type Cell, cellsOf, GET, INCREMENT, INSERT, SCANS } from "./sql.ts";
+import { statementsOf, tableOf } from "./sql.ts";
 import { literal, runScript, type Table, type Target } from "./target.ts";
 
 const WRITE_CHARACTERS = 1 << 20;
@@ -46,7 +47,7 @@ export function sqliteTable(target: Target, shape: Shape): Table {
   const statements = new Map<string, StatementSync>();
   const prepared = (text: string): StatementSync =>
     statements.get(text) ?? statements.set(text, db.prepare(positional(text))).get(text)!;
-  const query = (text: string, ...values: unknown[]): unknown[] => prepared(text).all(...values);
+  const query = (text: string, ...values: Cell[]): unknown[] => prepared(text).all(...values);
   const transaction = (body: () => unknown): void => {
     prepared("BEGIN IMMEDIATE").run();
     body();

@@ -76,7 +76,7 @@ test("a user may read the keys of service discovery in the meta storage, and no 
   assert.is(get("resource_group/controller", ""), "denied");
 });
 
-test("a key or a range is allowed exactly if every key in it is granted", () => {
+test("a key or a range is allowed exactly if every key in it is granted", async () => {
   const letters = ["\0", "a", "b", "\xff"];
   const text = (maxLength: number): fc.Arbitrary<string> =>
     fc.array(fc.constantFrom(...letters), { maxLength }).map((some) => some.join(""));
@@ -87,7 +87,7 @@ test("a key or a range is allowed exactly if every key in it is granted", () => 
     [""],
   );
   const grants = fc.array(fc.record({ write: fc.boolean(), prefix: text(2) }), { maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(grants, text(2), text(2), (given, low, high) => {
       const rights = userWith(...given);
       const has = (key: string, write: boolean): boolean =>
@@ -103,7 +103,7 @@ test("a key or a range is allowed exactly if every key in it is granted", () => 
       assert.is(allows("RawScan", { startKey: high, endKey: low, reverse: true }), reads);
       assert.is(allows("RawDeleteRange", { startKey: low, endKey: high }), writes);
     }),
-    { numRuns: 300, includeErrorInReport: true },
+    { numRuns: 300 },
   );
 });
 

@@ -73,7 +73,7 @@ test("the files of a chain hold the entries that its rows give", async () => {
     assert.equal(rows, await listed(readChain(chain, range, sha256)));
   };
   const sizes = fc.constantFrom(1, 20, 1000);
-  await fc.assert(fc.asyncProperty(entriesOf(VALUES), changes, ranges, sizes, check));
+  await fc.assert(fc.property(entriesOf(VALUES), changes, ranges, sizes, check));
 });
 
 async function* once<T>(items: readonly T[]): AsyncGenerator<T, void, undefined> {
@@ -119,7 +119,7 @@ test("a comparison of files decodes exactly the entries that differ", async () =
     assert.equal(actual, expected);
   };
   const cuts = fc.array(fc.nat(8), { minLength: 3, maxLength: 3 });
-  await fc.assert(fc.asyncProperty(entriesOf(VALUES), entriesOf(VALUES), cuts, check), {
+  await fc.assert(fc.property(entriesOf(VALUES), entriesOf(VALUES), cuts, check), {
     numRuns: 300,
   });
 });

@@ -37,7 +37,7 @@ const shown = ({ key, value, expiresAt }: Entry): unknown => [
   expiresAt,
 ];
 
-test("both forms read back as written, and describe themselves", () => {
+test("both forms read back as written, and describe themselves", async () => {
   const key = fc.string({ unit: fc.constantFrom("\0", "a", "\xff"), maxLength: 3 }).map(Key);
   const size = fc.constantFrom(undefined, 0, 3, 200, 30_000, 70_000);
   const one = fc
@@ -48,7 +48,7 @@ test("both forms read back as written, and describe themselves", () => {
       return { key: name, value, expiresAt: expiry };
     });
   const all = fc.uniqueArray(one, { selector: (found) => found.key, maxLength: 12 });
-  fc.assert(
+  await fc.assert(
     fc.property(all, fc.boolean(), (unsorted, isCompressed) => {
       const entries = unsorted.toSorted((a, b) => (a.key < b.key ? -1 : 1));
       const { info, bytes } = fileOf(entries, isCompressed);

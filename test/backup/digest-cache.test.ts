@@ -9,10 +9,10 @@ const test = suite("backup/digest cache");
 
 const BYTES = 70_000;
 
-test("a file that changes between two readings gets the digest of its new bytes", () => {
+test("a file that changes between two readings gets the digest of its new bytes", async () => {
   const digest = cachedDigest(sha256);
   const offsets = fc.nat(BYTES - 1);
-  fc.assert(
+  await fc.assert(
     fc.property(offsets, offsets, fc.nat(255), fc.nat(2), (at, cut, byte, added) => {
       const file = new Uint8Array(BYTES + added);
       digest(file).fill(0);

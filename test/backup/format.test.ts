@@ -62,7 +62,7 @@ test("a chain of differences reads as its last state, in any range", async () =>
     .map((all) => all.map((fields) => entry(...fields)).sort((a, b) => (a.key < b.key ? -1 : 1)));
   const states = fc.array(state, { minLength: 1, maxLength: 4 });
   await fc.assert(
-    fc.asyncProperty(states, key.map(Key), key.map(Key), async (all, start, end) => {
+    fc.property(states, key.map(Key), key.map(Key), async (all, start, end) => {
       const volume = new Volume();
       const chain = [await writeBackup(volume.directory("full"), [])];
       const read = (backups: Backup[]) =>

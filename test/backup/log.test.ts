@@ -129,7 +129,7 @@ test("each time gives the commits and captures up to it", async () => {
     commits: fc.array(pairs, { minLength: 1, maxLength: 8 }),
     capture: fc.option(fc.tuple(range, pairs), { freq: 2 }),
   });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     pairs,
     fc.array(segment),
     range,

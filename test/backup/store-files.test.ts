@@ -117,7 +117,7 @@ test("the stores' files of raw data hold what a scan of its rows finds", async (
       assert.equal(await listed(readChain(chain, chain[0], sha256)), scanned);
     }
   };
-  await fc.assert(fc.asyncProperty(fc.array(change, { minLength: 6 }), check), { numRuns: 2 });
+  await fc.assert(fc.property(fc.array(change, { minLength: 6 }), check), { numRuns: 2 });
 });
 
 const inS3 = (prefix: string): BackupDirectory =>

@@ -12,28 +12,26 @@ import { suite } from "../harness.ts";
 const test = suite("bytes");
 const anyBytes = fc.uint8Array({ maxLength: 12 });
 
-test("keys order as their bytes do", () => {
-  fc.assert(
+test("keys order as their bytes do", async () => {
+  await fc.assert(
     fc.property(anyBytes, anyBytes, (a, b) => {
       const left = keyFromBytes(a);
       const right = keyFromBytes(b);
       assert.is(Math.sign(compareBytes(a, b)), left < right ? -1 : left > right ? 1 : 0);
     }),
-    { includeErrorInReport: true },
   );
 });
 
-test("a key gives back the bytes it was made of", () => {
-  fc.assert(
+test("a key gives back the bytes it was made of", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 10_000 }), (bytes) => {
       assert.equal(keyToBytes(keyFromBytes(bytes)), bytes);
     }),
-    { includeErrorInReport: true },
   );
 });
 
-test("the end of a prefix is the least key above every key that starts with it", () => {
-  fc.assert(
+test("the end of a prefix is the least key above every key that starts with it", async () => {
+  await fc.assert(
     fc.property(anyBytes, anyBytes, (a, b) => {
       const prefix = keyFromBytes(a);
       const key = keyFromBytes(b);
@@ -42,7 +40,6 @@ test("the end of a prefix is the least key above every key that starts with it",
       assert.is(inside, key.startsWith(prefix));
       assert.is(hasPrefix(key, prefix), inside);
     }),
-    { includeErrorInReport: true },
   );
 });
 

@@ -28,18 +28,17 @@ test("the check values of the catalogue of CRC algorithms come out", () => {
   assert.is(crc64(text("")), 0n);
 });
 
-test("checksums of any bytes are those of the definition", () => {
-  fc.assert(
+test("checksums of any bytes are those of the definition", async () => {
+  await fc.assert(
     fc.property(anyBytes, (bytes) => {
       assert.is(BigInt(crc32(bytes)), bitwise(bytes, 0xedb88320n, 32));
       assert.is(crc64(bytes), bitwise(bytes, 0xc96c5795d7870f42n, 64));
     }),
-    { includeErrorInReport: true },
   );
 });
 
-test("a checksum run over pieces is that of the whole, wherever it was cut", () => {
-  fc.assert(
+test("a checksum run over pieces is that of the whole, wherever it was cut", async () => {
+  await fc.assert(
     fc.property(anyBytes, fc.nat(100), (bytes, cut) => {
       const middle = Math.min(cut, bytes.length);
       const end = bytes.length;
@@ -47,7 +46,6 @@ test("a checksum run over pieces is that of the whole, wherever it was cut", () 
       assert.is(crc64(bytes, middle, end, crc64(bytes, 0, middle)), crc64(bytes));
       assert.is(crc32(bytes, middle), crc32(bytes.slice(middle)));
     }),
-    { includeErrorInReport: true },
   );
 });
 
@@ -62,8 +60,8 @@ test("one flipped bit changes the checksum", () => {
   }
 });
 
-test("the CRC-32 of joined bytes follows from those of the chunks", () => {
-  fc.assert(
+test("the CRC-32 of joined bytes follows from those of the chunks", async () => {
+  await fc.assert(
     fc.property(anyBytes, anyBytes, fc.nat(100_000), (first, end, zeros) => {
       const second = Buffer.concat([new Uint8Array(zeros), end]);
       const joined = joinedCrc32(crc32(first), crc32(second), second.length);

@@ -12,8 +12,8 @@ const anyRun = fc.record({
   stride: fc.constantFrom(1, 7, 2999),
 });
 
-test("every version of a map keeps the entries of a Map, in order of id", () => {
-  fc.assert(
+test("every version of a map keeps the entries of a Map, in order of id", async () => {
+  await fc.assert(
     fc.property(fc.array(anyRun), fc.constantFrom(0, 2 ** 40), (runs, base) => {
       let map = idMap.empty<number>();
       const model = new Map<number, number>();
@@ -53,9 +53,9 @@ test("every version of a map keeps the entries of a Map, in order of id", () => 
   );
 });
 
-test("ids of any size keep their order, and other numbers are absent", () => {
+test("ids of any size keep their order, and other numbers are absent", async () => {
   const anyId = fc.oneof(fc.nat(70), fc.nat(), fc.maxSafeNat(), fc.constant(2 ** 64));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(anyId), (ids) => {
       const map = ids.reduce((some, id) => idMap.set(some, id, id), idMap.empty<number>());
       const sorted = ids.toSorted((a, b) => a - b);

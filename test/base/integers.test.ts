@@ -16,15 +16,14 @@ const varint = (value: number): Uint8Array => {
   return bytes;
 };
 
-test("a varint round-trips, and its size is known beforehand", () => {
-  fc.assert(
+test("a varint round-trips, and its size is known beforehand", async () => {
+  await fc.assert(
     fc.property(anyCount, fc.nat(5), (value, offset) => {
       const bytes = new Uint8Array(20);
       const next = writeVarint(value, bytes, offset);
       assert.is(next - offset, varintSize(value));
       assert.equal(readVarint(bytes, offset), { ok: true, value, next });
     }),
-    { includeErrorInReport: true },
   );
 });
 
@@ -36,7 +35,7 @@ test("varints have protobuf's bytes", () => {
   assert.is(hex(varint(2 ** 53 - 1)), "ffffffffffffff0f");
 });
 
-test("a varint that is cut off, too large or padded is refused with the reason", () => {
+test("a varint that is cut off, too large or padded is refused with the reason", async () => {
   const reasonOf = (...bytes: number[]): string => {
     const result = readVarint(new Uint8Array(bytes), 0);
     return result.ok ? "" : result.reason;
@@ -46,18 +45,17 @@ test("a varint that is cut off, too large or padded is refused with the reason",
   assert.is(reasonOf(0x80, 0), "not_shortest");
   assert.is(reasonOf(...Array<number>(7).fill(0xff), 0x10), "too_large");
   assert.is(reasonOf(...Array<number>(9).fill(0xff), 1), "too_large");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 12 }), (bytes) => {
       const result = readVarint(bytes, 0);
       if (result.ok) assert.equal(varint(result.value), bytes.slice(0, result.next));
     }),
-    { includeErrorInReport: true },
   );
 });
 
-test("fixed-width integers round-trip and sort as their bytes", () => {
+test("fixed-width integers round-trip and sort as their bytes", async () => {
   const bytes = new Uint8Array(20);
-  fc.assert(
+  await fc.assert(
     fc.property(anyCount, fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), (count, wide) => {
       assert.is(bigEndian.writeSafeU64(count, bytes, 3), 11);
       assert.is(bigEndian.readSafeU64(bytes, 3), count);
@@ -67,7 +65,6 @@ test("fixed-width integers round-trip and sort as their bytes", () => {
       assert.is(bigEndian.writeU32(narrow, bytes, 3), 7);
       assert.is(bigEndian.readU32(bytes, 3), narrow);
     }),
-    { includeErrorInReport: true },
   );
   bigEndian.writeU64(0x0102030405060708n, bytes, 0);
   assert.is(hex(bytes.slice(0, 8)), "0102030405060708");
@@ -88,12 +85,11 @@ test("nothing is written behind the end, or read from there", () => {
   assert.throws(() => writeVarint(2 ** 52, bytes, 0), isAssertion);
 });
 
-test("keys of ids order as the ids", () => {
-  fc.assert(
+test("keys of ids order as the ids", async () => {
+  await fc.assert(
     fc.property(anyCount, anyCount, (a, b) => {
       assert.is(bigEndian.idKey(a) < bigEndian.idKey(b), a < b);
     }),
-    { includeErrorInReport: true },
   );
   assert.is(hex(bigEndian.idKey(2 ** 40 + 0x8090)), "0000010000008090");
 });

@@ -10,9 +10,9 @@ const test = suite("base: interval tree");
 const anyKey = fc.stringMatching(/^[a-d]{0,2}$/).map(Key);
 const anyRange = fc.record({ start: anyKey, end: anyKey }).filter((one) => !isEmptyRange(one));
 
-test("a search finds exactly the overlapping intervals, after inserts and removals", () => {
+test("a search finds exactly the overlapping intervals, after inserts and removals", async () => {
   const anySteps = fc.array(fc.tuple(anyRange, fc.boolean()), { maxLength: 60, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(anySteps, anyRange, (steps, range) => {
       const all = steps.map(([one, stays], id) => ({ ...one, id, stays }));
       let tree = all.reduce<intervals.IntervalTree>(intervals.insert, undefined);

@@ -33,44 +33,42 @@ test("keys have the bytes that TiKV gives them", () => {
   assert.is(encoded(1, 2, 3, 4, 5, 6, 7, 8, 9), "0102030405060708ff0900000000000000f8");
 });
 
-test("encoded keys order as the keys, whatever follows them", () => {
-  fc.assert(
+test("encoded keys order as the keys, whatever follows them", async () => {
+  await fc.assert(
     fc.property(anyKey, anyKey, anyKey, anyKey, (a, b, behindA, behindB) => {
       fc.pre(a !== b);
       const left = encodeMemcomparable(a) + behindA;
       const right = encodeMemcomparable(b) + behindB;
       assert.is(left < right, a < b);
     }),
-    { includeErrorInReport: true, numRuns: 500 },
+    { numRuns: 500 },
   );
 });
 
-test("decoding returns the key and the offset after it", () => {
-  fc.assert(
+test("decoding returns the key and the offset after it", async () => {
+  await fc.assert(
     fc.property(anyKey, anyKey, anyKey, (before, key, behind) => {
       const encoded = encodeMemcomparable(key);
       const text = (before + encoded + behind) as Key;
       const end = before.length + encoded.length;
       assert.equal(decodeMemcomparable(text, before.length), { ok: true, key, end });
     }),
-    { includeErrorInReport: true },
   );
 });
 
-test("only canonical encodings decode", () => {
-  fc.assert(
+test("only canonical encodings decode", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 9, maxLength: 9 }), (bytes) => {
       bytes[8] = 0xf7 + (bytes[8]! % 9);
       const text = keyFromBytes(bytes);
       const result = decodeMemcomparable(text);
       if (result.ok) assert.is(encodeMemcomparable(result.key), text);
     }),
-    { includeErrorInReport: true },
   );
 });
 
-test("behind any part of an encoded key, or more than it, comes an encoded key", () => {
-  fc.assert(
+test("behind any part of an encoded key, or more than it, comes an encoded key", async () => {
+  await fc.assert(
     fc.property(anyKey, anyKey, anyU64, fc.nat(40), (key, other, timestamp, length) => {
       const text = (encodeMemcomparable(key) + descendingSuffix(timestamp)).slice(0, length) as Key;
       const ceiling = ceilMemcomparable(text);
@@ -81,21 +79,21 @@ test("behind any part of an encoded key, or more than it, comes an encoded key",
       const first = encodeMemcomparable(other);
       if (first > text && first < ceiling) assert.ok(first.startsWith(text));
     }),
-    { includeErrorInReport: true, numRuns: 1000 },
+    { numRuns: 1000 },
   );
   assert.is(ceilMemcomparable("raw" as Key), encodeMemcomparable("raw" as Key));
 });
 
-test("before the ceiling of any text lies no encoded key that is not before the text", () => {
+test("before the ceiling of any text lies no encoded key that is not before the text", async () => {
   const fewBytes = fc
     .array(fc.constantFrom(0, 1, 0xf7, 0xf9, 0xfe, 0xff), { maxLength: 20 })
     .map((bytes) => keyOf(...bytes));
-  fc.assert(
+  await fc.assert(
     fc.property(fewBytes, fewBytes, (text, key) => {
       const encoded = encodeMemcomparable(key);
       assert.is(encoded >= ceilMemcomparable(text), encoded >= text);
     }),
-    { includeErrorInReport: true, numRuns: 20_000 },
+    { numRuns: 20_000 },
   );
 });
 
@@ -111,13 +109,12 @@ test("a malformed key is refused at the byte that makes it so", () => {
   assert.is(offsetOf(1, 0, 0, 0, 0, 0, 9, 0, 0xf8), 6);
 });
 
-test("the versions of a key sort newest first", () => {
-  fc.assert(
+test("the versions of a key sort newest first", async () => {
+  await fc.assert(
     fc.property(anyU64, anyU64, (a, b) => {
       assert.is(descendingSuffix(a) < descendingSuffix(b), a > b);
       assert.is(readDescendingSuffix(("x" + descendingSuffix(a)) as Key, 1), a);
     }),
-    { includeErrorInReport: true },
   );
   assert.is(hex(descendingSuffix(0n)), "ffffffffffffffff");
   assert.is(hex(descendingSuffix(0x0102030405060708n)), "fefdfcfbfaf9f8f7");
@@ -128,7 +125,7 @@ test("the versions of a key sort newest first", () => {
   );
 });
 
-test("both tests for a transaction's key agree, also if one byte is changed", () => {
+test("both tests for a transaction's key agree, also if one byte is changed", async () => {
   const suffix = fc.nat(10).map((length) => "\xf7".repeat(length));
   const byte = fc.constantFrom(0, 1, 0xf6, 0xf7, 0xfe, 0xff);
   const property = fc.property(anyKey, suffix, fc.nat(50), byte, (key, end, at, value) => {
@@ -138,7 +135,7 @@ test("both tests for a transaction's key agree, also if one byte is changed", ()
     const expected = isEncodedKey(keyFromBytes(bytes.subarray(2, -1)));
     assert.is(isEncodedKeyAt(bytes, 2, bytes.length - 1), expected);
   });
-  fc.assert(property, { numRuns: 3000 });
+  await fc.assert(property, { numRuns: 3000 });
 });
 
 test.run();

@@ -31,12 +31,11 @@ function reference(prng: Prng, count: number): number[] {
   });
 }
 
-test("the numbers are those of sfc32", () => {
-  fc.assert(
+test("the numbers are those of sfc32", async () => {
+  await fc.assert(
     fc.property(fc.maxSafeInteger(), (seed) => {
       assert.equal(draws(seed, 20), reference(seeded(seed), 20));
     }),
-    { includeErrorInReport: true },
   );
 });
 

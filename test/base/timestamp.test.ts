@@ -17,15 +17,14 @@ const anyPhysical = fc.integer({ min: 0, max: PHYSICAL_COUNT - 1 });
 const anyLogical = fc.nat(LOGICAL_COUNT - 1);
 const isAssertion = (error: unknown): boolean => error instanceof AssertionError;
 
-test("a timestamp gives back its components, and orders by physical, then logical", () => {
-  fc.assert(
+test("a timestamp gives back its components, and orders by physical, then logical", async () => {
+  await fc.assert(
     fc.property(anyPhysical, anyLogical, anyPhysical, anyLogical, (p, l, q, m) => {
       const left = composeTimestamp(p, l);
       assert.is(physicalOf(left), p);
       assert.is(left, BigInt(p) * BigInt(LOGICAL_COUNT) + BigInt(l));
       assert.is(left < composeTimestamp(q, m), p < q || (p === q && l < m));
     }),
-    { includeErrorInReport: true },
   );
 });
 

@@ -27,10 +27,10 @@ const TREES = ORDERS.map((order) => {
 const total = (estimates: readonly CountEstimate[]): number =>
   estimates.reduce((sum, { count }) => sum + count, 0);
 
-test("portions of a range say about how many entries it has, and where", () => {
+test("portions of a range say about how many entries it has, and where", async () => {
   const anyBound = fc.nat(KEYS);
   const anyMost = fc.constantFrom(3, 100, 1000, Number.POSITIVE_INFINITY);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...TREES), anyBound, anyBound, anyMost, (own, a, b, most) => {
       const [from, to] = a < b ? [a, b] : [b, a];
       const end = to === KEYS ? EMPTY_KEY : keyOf(to);
@@ -43,7 +43,7 @@ test("portions of a range say about how many entries it has, and where", () => {
         assert.ok(i === 0 || key > estimates[i - 1]!.key, "portions ascend");
       }
     }),
-    { includeErrorInReport: true, numRuns: 300 },
+    { numRuns: 300 },
   );
 });
 

@@ -103,8 +103,8 @@ function treeOf(numbers: Iterable<number>): Tree<number> {
   return run.done();
 }
 
-test("an edit does what a map does, and every snapshot stays as it was taken", () => {
-  fc.assert(
+test("an edit does what a map does, and every snapshot stays as it was taken", async () => {
+  await fc.assert(
     fc.property(fc.array(anyRun, { maxLength: 6 }), (runs) => {
       const model = new Model();
       const snapshots: [Tree<number>, (readonly [Key, number])[]][] = [];
@@ -121,7 +121,7 @@ test("an edit does what a map does, and every snapshot stays as it was taken", (
         checkShape(snapshot);
       }
     }),
-    { includeErrorInReport: true, numRuns: 60 },
+    { numRuns: 60 },
   );
 });
 
@@ -209,8 +209,8 @@ test("two edits of one tree do not see each other", () => {
   for (const [key, value] of tree.entries(base)) assert.is(keyOf(value), key);
 });
 
-test("a cursor visits every entry once, forwards and backwards, from any place", () => {
-  fc.assert(
+test("a cursor visits every entry once, forwards and backwards, from any place", async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(anyNumber, { maxLength: 300 }), anyNumber, (numbers, from) => {
       const sorted = numbers.toSorted((a, b) => a - b);
       const full = treeOf(numbers);
@@ -226,7 +226,6 @@ test("a cursor visits every entry once, forwards and backwards, from any place",
       for (; backwards.valid; backwards.previous()) seen.push(backwards.value);
       assert.equal(seen, sorted.filter((n) => n < from).toReversed());
     }),
-    { includeErrorInReport: true },
   );
 });
 
@@ -240,11 +239,11 @@ test("seeking between two keys comes to the nearest entry on the side asked for"
   }
 });
 
-test("a cursor walked at random stands where an index into the sorted keys stands", () => {
+test("a cursor walked at random stands where an index into the sorted keys stands", async () => {
   const numbers = scattered(1500).filter((n) => n % 3 !== 0);
   const sorted = numbers.toSorted((a, b) => a - b);
   const full = treeOf(numbers);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(1600), fc.array(fc.integer({ min: -120, max: 120 })), (from, walks) => {
       const cursor = tree.seek(full, keyOf(from));
       let index = sorted.findIndex((n) => n >= from);
@@ -263,7 +262,6 @@ test("a cursor walked at random stands where an index into the sorted keys stand
         }
       }
     }),
-    { includeErrorInReport: true },
   );
 });
 

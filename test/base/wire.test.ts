@@ -24,12 +24,11 @@ const { value: anyWireData } = fc.letrec<{ value: unknown }>((tie) => ({
   ),
 }));
 
-test("wire data round-trips, numbers as numbers and bigints as bigints", () => {
-  fc.assert(
+test("wire data round-trips, numbers as numbers and bigints as bigints", async () => {
+  await fc.assert(
     fc.property(anyWireData, (value) => {
       assert.equal(decode(encode(value)), { ok: true, value });
     }),
-    { includeErrorInReport: true },
   );
 });
 
@@ -47,13 +46,13 @@ test("encoded bytes are fresh: the next message does not change them", () => {
   assert.equal(decode(first), { ok: true, value: [1, 2, 3] });
 });
 
-test("no bytes make the decoder throw", () => {
-  fc.assert(
+test("no bytes make the decoder throw", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
       const result = decode(bytes);
       assert.ok(result.ok || result.reason.length > 0);
     }),
-    { includeErrorInReport: true, numRuns: 1000 },
+    { numRuns: 1000 },
   );
 });
 

@@ -19,8 +19,8 @@ test("the checksum is the one that other implementations of XXH32 give", () => {
   assert.is(hashOf("Nobody inspects the spammish repetition", 0), 0xe2293b2f);
 });
 
-test("the hash does not depend on the alignment of its input", () => {
-  fc.assert(
+test("the hash does not depend on the alignment of its input", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(), fc.nat(7), (bytes, seed, shift) => {
       const shifted = new Uint8Array(shift + bytes.length + 3);
       shifted.set(bytes, shift);
@@ -28,7 +28,6 @@ test("the hash does not depend on the alignment of its input", () => {
       assert.is(xxh32(shifted, shift, shift + bytes.length, seed), expected);
       assert.is(xxh32(shifted.subarray(shift), 0, bytes.length, seed), expected);
     }),
-    { includeErrorInReport: true },
   );
 });
 
@@ -53,9 +52,9 @@ test("the runtime's checksum is the engine's, before and after WebAssembly has l
     const end = start + length;
     assert.is(nodeXxh32(bytes, start, end, seed), xxh32(bytes, start, end, seed));
   });
-  fc.assert(isEqual, { includeErrorInReport: true });
+  await fc.assert(isEqual);
   assert.ok(await loadXxh32());
-  fc.assert(isEqual, { includeErrorInReport: true });
+  await fc.assert(isEqual);
 });
 
 test.run();

@@ -59,9 +59,7 @@ test("a burst does not follow a hint to a leader that has just failed", () =>
 // `large-bursts.test.ts` tries every kind.
 test("so do 10,000 calls of a drawn kind, in any number of regions", async () => {
   const [names, regions] = [fc.constantFrom(...CALL_NAMES), fc.integer({ min: 1, max: 300 })];
-  const property = fc.asyncProperty(names, regions, (name, count) =>
-    checkBurst(name, 10_000, count),
-  );
+  const property = fc.property(names, regions, (name, count) => checkBurst(name, 10_000, count));
   await fc.assert(property, { numRuns: 1, endOnFailure: true });
 });
 

@@ -47,7 +47,7 @@ test("values that round-tripped before are still accepted", () => {
   deepStrictEqual(msgpack.decode(msgpack.encode(Buffer.of(7))), Uint8Array.of(7));
 });
 
-test("MessagePack reads the key __proto__ and a leading U+FEFF, as earlier releases stored them", () => {
+test("MessagePack reads the key __proto__ and a leading U+FEFF, as earlier releases stored them", async () => {
   const text = fc.constantFrom("__proto__", ".", "7", "", "\ufeff", `\ufeff\ufeff${LONG}`, "é");
   const { value: values } = fc.letrec((tie) => ({
     value: fc.oneof(
@@ -60,13 +60,13 @@ test("MessagePack reads the key __proto__ and a leading U+FEFF, as earlier relea
       fc.array(fc.tuple(text, tie("value")), { maxLength: 3 }).map(Object.fromEntries),
     ),
   }));
-  fc.assert(
+  await fc.assert(
     fc.property(values, (value) => {
       const stored = encode(value, { useBigInt64: true });
       deepStrictEqual(msgpack.encode(value), stored);
       deepStrictEqual(msgpack.decode(stored), value);
     }),
-    { numRuns: 300, includeErrorInReport: true },
+    { numRuns: 300 },
   );
 });
 

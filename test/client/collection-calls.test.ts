@@ -24,7 +24,7 @@ test("concurrent calls in a transaction give the results of the same calls in tu
     code: fc.constantFrom("a", "b", "c", "d"),
     depot: fc.constantFrom("x", "y"),
   });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(call, { minLength: 8, maxLength: 20 }),
     fc.constantFrom(...MODES),
     (calls, mode) =>
@@ -62,7 +62,7 @@ test("concurrent calls in a transaction give the results of the same calls in tu
         assert.equal(outcomes[1], outcomes[0]);
       }),
   );
-  await fc.assert(property, { numRuns: 20, includeErrorInReport: true });
+  await fc.assert(property, { numRuns: 20 });
 });
 
 test("getForUpdate sees a put that was called before it", () =>
@@ -311,7 +311,7 @@ test("right after another connection has deleted all keys, any releases find a n
     id: fc.nat(2),
     code: fc.constantFrom("a", "b"),
   });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     release,
     fc.array(step, { minLength: 3, maxLength: 6 }),
     fc.constantFrom(...MODES),
@@ -342,7 +342,7 @@ test("right after another connection has deleted all keys, any releases find a n
         assert.equal(outcomes[1], outcomes[0]);
       }),
   );
-  await fc.assert(property, { numRuns: 30, includeErrorInReport: true });
+  await fc.assert(property, { numRuns: 30 });
 });
 
 test("a transaction that spans a deletion of all keys leaves only its own indexes ready", () =>

@@ -272,7 +272,7 @@ test("pages list each row once, in both directions, and the last has no cursor",
     [parcels.indexes.byDepot, { prefix: ["a"] }, [0, 3, 6, 9]],
     [parcels.indexes.byDepot, { start: ["b"] }, [1, 7, 2, 5, 8, 11]],
   ];
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.constantFrom(...lists),
     fc.integer({ min: 1, max: 6 }),
     fc.boolean(),
@@ -295,7 +295,7 @@ test("pages list each row once, in both directions, and the last has no cursor",
         assert.is(pages.length, Math.ceil(expected.length / limit));
       }),
   );
-  await fc.assert(property, { numRuns: 60, includeErrorInReport: true });
+  await fc.assert(property, { numRuns: 60 });
 });
 
 test("a forged or foreign cursor is refused, or stays within the bounds", () =>

@@ -121,10 +121,10 @@ test("a record of reads keeps many keys apart until it is asked, and then forget
   assert.equal([read.has(keys[2047]!), read.has(keys[2048]!)], [true, false]);
 });
 
-test("a record of reads that is asked between its additions loses no key", () => {
+test("a record of reads that is asked between its additions loses no key", async () => {
   const step = fc.record({ at: fc.nat(199), width: fc.nat(3), asks: fc.nat(3) });
   const keyAt = (i: number): Key => Key(String(1000 + i));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 80, size: "max" }), (steps) => {
       const [exact, small, read] = [new ReadSet(), new ReadSet(1500), new Set<number>()];
       for (const { at, width, asks } of steps) {

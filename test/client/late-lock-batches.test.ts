@@ -55,7 +55,7 @@ test("a batch that arrives after its step was refused or aborted takes no lock",
 
 test("both transactions commit, for any contended key and any delay", () =>
   fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.subarray(KEYS.slice(1), { minLength: 2, maxLength: 2 }),
       fc.oneof(fc.nat(200), fc.nat(2000)),
       fc.boolean(),

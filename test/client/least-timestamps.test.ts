@@ -8,7 +8,7 @@ const test = suite("client: least timestamps");
 
 const anyStep = fc.tuple(fc.constantFrom("open", "request", "finish"), fc.nat(99));
 
-test("an interval gets the least timestamp of its requests, in any order of replies", () => {
+test("an interval gets the least timestamp of its requests, in any order of replies", async () => {
   const property = fc.property(fc.array(anyStep, { minLength: 40 }), (steps) => {
     const subject = new LeastTimestamps();
     const models: { least: Timestamp }[] = [];
@@ -29,7 +29,7 @@ test("an interval gets the least timestamp of its requests, in any order of repl
     for (const finish of pending) finish();
     assert.is(subject.newest, undefined);
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
 test.run();

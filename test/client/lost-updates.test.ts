@@ -131,14 +131,14 @@ test("a lock that was waited for gets its whole time to live", () =>
     assert.ok(await waiter.commit());
   }));
 
-test("a read set is exact within its bound, and loses no key beyond it", () => {
+test("a read set is exact within its bound, and loses no key beyond it", async () => {
   const all = ["", ..."abcdefghijklmnop".split("")] as Key[];
   const key = fc.constantFrom(...all);
   const range = fc.oneof(
     key.map((start) => ({ start, end: keyAfter(start) })),
     fc.record({ start: key, end: key }).filter(({ start, end }) => end === "" || start < end),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(range), (ranges) => {
       const [exact, small] = [new ReadSet(), new ReadSet(150)];
       for (const one of ranges) for (const set of [exact, small]) set.add(one);

@@ -94,7 +94,7 @@ const EXAMPLES: Break[] = [
 test("the outcome is what readers see, whenever the delayed requests arrive", async () => {
   await simulated.split("m");
   const seen = new Set<boolean>();
-  const property = fc.asyncProperty(anyBreak, (how) =>
+  const property = fc.property(anyBreak, (how) =>
     simulated.run(async (txn, ports) => {
       const { keys, error, deliver } = await breakCommit(ports, how);
       if (error?.reason !== "undetermined") return;
@@ -165,7 +165,7 @@ test("after garbage collection only a commit whose record is left is reported", 
 
 test("with awaitOutcome, a call takes effect once if it succeeds, and otherwise never", async () => {
   const seen = new Set<number>();
-  const property = fc.asyncProperty(anyBreak, (how) =>
+  const property = fc.property(anyBreak, (how) =>
     simulated.run(async (txn, ports) => {
       const options = { ...how.options, lockTtlMs: 3000, awaitOutcome: true };
       const waiting = { ...how, options, healsAfterMs: 2500 };

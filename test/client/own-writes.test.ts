@@ -118,7 +118,7 @@ test("a scan sees the writes from before its loop, with any page size and direct
   await cluster.run(async (txn) => {
     await txn.transaction((t) => Promise.all(stored.map((pair) => write(t, pair))));
   });
-  const property = fc.asyncProperty(anyLoop, ({ before, during, ...options }) =>
+  const property = fc.property(anyLoop, ({ before, during, ...options }) =>
     cluster.run(async (txn) => {
       const t = await txn.begin(options);
       const pairs = t.scan({ prefix: "loop/", ...options });

@@ -18,12 +18,12 @@ test("the first region does not evict the last", () => {
   assert.equal([cache.get(Key("a"))?.region.id, cache.get(Key("z"))?.region.id], [2, 1]);
 });
 
-test("a region replaces exactly the regions that it overlaps", () => {
+test("a region replaces exactly the regions that it overlaps", async () => {
   const last = BORDERS.length - 1;
   const span = fc.nat(last - 1).chain((from) => {
     return fc.record({ from: fc.constant(from), to: fc.integer({ min: from + 1, max: last }) });
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(span), (spans) => {
       const cache = new RegionCache();
       let kept: { id: number; from: number; to: number }[] = [];

@@ -19,7 +19,7 @@ test("a scan returns the transaction's view, also if its writes exceed a page", 
     },
     { requiredKeys: [] },
   );
-  const property = fc.asyncProperty(edits, options, async (rows, scan) => {
+  const property = fc.property(edits, options, async (rows, scan) => {
     const mock = new MockCluster("transactional", 1);
     const t = await mock.run(new TxnClient(mock.connect()).begin());
     const expected: [string, number | undefined][] = [];

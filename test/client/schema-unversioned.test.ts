@@ -26,7 +26,7 @@ for (const [name, l] of Object.entries(LIBRARIES)) {
     l.object({ field: l.transform(l.base("number"), convert) });
 
   test(`${name}: a value is read and written back as it was made, or its write is refused`, async () => {
-    const property = fc.asyncProperty(anyCase, fc.constantFrom(...CODECS), async (drawn, codec) => {
+    const property = fc.property(anyCase, fc.constantFrom(...CODECS), async (drawn, codec) => {
       const [cell, results]: [{ bytes?: Uint8Array }, unknown[]] = [{}, []];
       const space = spaceOf(codec(observed(objectOf(drawn.fields).build(l), results)));
       const put = space.put(clientOf(cell), [1], drawn.input);

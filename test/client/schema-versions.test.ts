@@ -23,7 +23,7 @@ const misuse = (message: RegExp): object => ({ reason: "misuse", message });
 for (const [name, library] of Object.entries(LIBRARIES)) {
   test(`${name}: only putInput runs the input schema, once, and reads return its result`, async () => {
     const output = z.unknown();
-    const property = fc.asyncProperty(anyCase, fc.constantFrom(...CODECS), async (drawn, codec) => {
+    const property = fc.property(anyCase, fc.constantFrom(...CODECS), async (drawn, codec) => {
       const client = clientOf({});
       const results: unknown[] = [];
       const value = codec(observed(objectOf(drawn.fields).build(library), results));

@@ -56,7 +56,7 @@ for (const [name, l] of Object.entries(LIBRARIES)) {
 
   test(`${name}: an instance that a schema demands is read back, or its write is refused`, async () => {
     const anyInstance = fc.constantFrom<any>(...STORABLE, ...OTHERS);
-    const property = fc.asyncProperty(anyWrite, anyInstance, async (write, instance) => {
+    const property = fc.property(anyWrite, anyInstance, async (write, instance) => {
       const schema = enclosed(write.around, l.instance(instance.constructor));
       const output = write.hasOutput ? schema : undefined;
       const space = subspace("any", { key, value: codecs[write.codec]<unknown>(schema), output });
@@ -71,7 +71,7 @@ for (const [name, l] of Object.entries(LIBRARIES)) {
 
   test(`${name}: a transform in place applies once, also if the write is repeated`, async () => {
     const anyTransform = fc.constantFrom(...IN_PLACE);
-    const property = fc.asyncProperty(anyWrite, anyTransform, fc.nat(20), async (write, one, n) => {
+    const property = fc.property(anyWrite, anyTransform, fc.nat(20), async (write, one, n) => {
       const { around } = write;
       const call = write.call === "put" ? "putInput" : write.call;
       const schema = enclosed(around, l.transform(l.unknown(), one.convert));

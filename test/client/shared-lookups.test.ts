@@ -37,7 +37,7 @@ test("each caller ends at its own deadline or abort, and the patient ones succee
     end: fc.constantFrom("none", "timeout", "cancelled"),
   });
   const callers = fc.array(caller, { minLength: 20, maxLength: 40 });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     callers,
     fc.subarray<"pd" | "store">(["pd", "store"]),
     async (all, dead) => {

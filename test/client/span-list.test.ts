@@ -13,7 +13,7 @@ const test = suite("client/span-list");
 const KEYS = "abcdefghijkl".split("") as Key[];
 const anyStep = fc.tuple(fc.constantFrom("subscribe", "resolve", "fail"), fc.nat(11), fc.nat(4));
 
-test("spans cover the range, skip no commit, and report their least resolved ts and retry", () => {
+test("spans cover the range, skip no commit, and report their least resolved ts and retry", async () => {
   const holds = (steps: readonly (readonly [string, number, number])[]): void => {
     const list = new SpanList<true>(EVERYWHERE, Timestamp(1n));
     const positions = (): readonly bigint[] =>
@@ -40,10 +40,10 @@ test("spans cover the range, skip no commit, and report their least resolved ts 
       assert.is(Math.max(nowMs, list.retryAtMs), Math.max(nowMs, Math.min(...retries)));
     }
   };
-  fc.assert(fc.property(fc.array(anyStep, { minLength: 60, maxLength: 120 }), holds));
+  await fc.assert(fc.property(fc.array(anyStep, { minLength: 60, maxLength: 120 }), holds));
 });
 
-test("spans that advance as a group keep their resolved ts when they leave it", () => {
+test("spans that advance as a group keep their resolved ts when they leave it", async () => {
   const step = fc.tuple(fc.constantFrom("join", "advance", "leave"), fc.nat(3), fc.bigInt(0n, 3n));
   const holds = (steps: readonly (readonly [string, number, bigint])[]): void => {
     const list = new SpanList<true>(EVERYWHERE, Timestamp(1n));
@@ -68,7 +68,7 @@ test("spans that advance as a group keep their resolved ts when they leave it", 
       assert.is(list.resolvedTs, BigInt(Math.min(...expected.map(Number))));
     }
   };
-  fc.assert(fc.property(fc.array(step, { minLength: 40 }), holds));
+  await fc.assert(fc.property(fc.array(step, { minLength: 40 }), holds));
 });
 
 test.run();

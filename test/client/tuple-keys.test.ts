@@ -38,17 +38,17 @@ const anyKey = anyTypes.chain((types) =>
   fc.tuple(fc.constant(types), fc.tuple(...types.map((type) => ELEMENTS[type]))),
 );
 
-test("a key is packed as the library packs it, and comes back", () => {
+test("a key is packed as the library packs it, and comes back", async () => {
   const property = fc.property(anyKey, ([types, key]) => {
     const bytes = spaceOf(types).pack(key);
     deepStrictEqual(bytes, packed(types, key));
     const expected = key.map((element) => (element === 0 ? 0 : element));
     deepStrictEqual(spaceOf(types).unpack(bytes), expected);
   });
-  fc.assert(property, { numRuns: 1000 });
+  await fc.assert(property, { numRuns: 1000 });
 });
 
-test("damaged bytes and keys of other types are unpacked only if they are exactly a key", () => {
+test("damaged bytes and keys of other types are unpacked only if they are exactly a key", async () => {
   const anyCase = anyKey.chain(([types, key]) => {
     const bytes = packed(types, key);
     return fc.oneof(
@@ -59,7 +59,7 @@ test("damaged bytes and keys of other types are unpacked only if they are exactl
   const property = fc.property(anyCase, ([types, bytes]) =>
     deepStrictEqual(spaceOf(types).unpack(bytes), unpacked(types, bytes)),
   );
-  fc.assert(property, { numRuns: 2000 });
+  await fc.assert(property, { numRuns: 2000 });
 });
 
 test("an element that is not in its one encoding is refused", () => {

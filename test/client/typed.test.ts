@@ -44,7 +44,7 @@ test("keys are FoundationDB's tuples", () => {
   assert.is(hex(packed), [...elements, "21bff0000000000000", "27"].join(""));
 });
 
-test("keys sort as their elements do, and decode to what they were", () => {
+test("keys sort as their elements do, and decode to what they were", async () => {
   const key = ["boolean", "string", "bytes", "integer", "float", "bigint"] as const;
   const space = subspace(["a", 1], { key, value: none });
   const elements = [
@@ -60,7 +60,7 @@ test("keys sort as their elements do, and decode to what they were", () => {
     if (a instanceof Uint8Array) return compareBytes(a, b as Uint8Array);
     return (a as number) < (b as number) ? -1 : (a as number) > (b as number) ? 1 : 0;
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.tuple(...elements), fc.tuple(...elements), fc.nat(6), (a, other, shared) => {
       const b = other.map((element, i) => (i < shared ? a[i] : element)) as typeof a;
       const order = a.map((element, i) => compare(element, b[i])).find((sign) => sign !== 0) ?? 0;

@@ -5,9 +5,9 @@ import { suite } from "../harness.ts";
 
 const test = suite("client: copies of values");
 
-test("each copy keeps the bytes that its value had", () => {
+test("each copy keeps the bytes that its value had", async () => {
   const anyLength = fc.oneof(fc.nat(300), fc.integer({ min: 8000, max: 8400 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(anyLength, fc.boolean()), { size: "medium" }), (shapes) => {
       const copies = new ValueCopies();
       const pairs = shapes.map(([length, isText], i) => {
@@ -18,7 +18,7 @@ test("each copy keeps the bytes that its value had", () => {
       });
       for (const [copy, expected] of pairs) assert.is(Buffer.compare(copy, expected), 0);
     }),
-    { includeErrorInReport: true, numRuns: 30 },
+    { numRuns: 30 },
   );
 });
 

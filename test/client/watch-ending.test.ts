@@ -24,7 +24,7 @@ const anyEnding = fc.record({
 });
 
 test("pending reads are done, calls stop, and garbage collection is no longer held", async () => {
-  const property = fc.asyncProperty(anyEnding, (how) =>
+  const property = fc.property(anyEnding, (how) =>
     simulated.run(async (txn, ports) => {
       await txn.get("ready");
       let calls = 0;

@@ -166,7 +166,7 @@ test("watches in a leader search resume soon after the election, whoever runs it
   }
 });
 
-test("a heap returns its items in order after any moves and deletions", () => {
+test("a heap returns its items in order after any moves and deletions", async () => {
   const steps = fc.array(fc.tuple(fc.nat(30), fc.option(fc.nat(50))), { minLength: 60 });
   const property = fc.property(steps, (all) => {
     const ranks = new Map<number, number>();
@@ -186,7 +186,7 @@ test("a heap returns its items in order after any moves and deletions", () => {
     }
     assert.is(heap.first, undefined);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test.run();

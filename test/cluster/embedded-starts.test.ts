@@ -87,7 +87,7 @@ async function run(directory: string, name: string, start: Start, known: readonl
 test("no process fails, and every acknowledged write is stored and watched", async () => {
   needsUnix("Unix sockets");
   const seed = Number(process.env["FC_SEED"] ?? randomInt(2 ** 31));
-  const starts = fc.sample(fc.noBias(anyStart), {
+  const starts = await fc.sample(fc.noBias(anyStart), {
     seed,
     numRuns: Number(process.env["STARTS"] ?? 15),
   });

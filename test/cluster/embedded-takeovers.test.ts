@@ -74,7 +74,7 @@ test("transactions stay isolated and durable, and watches deliver each commit on
   };
   try {
     await recover();
-    for (const fault of fc.sample(anyFault, { seed, numRuns, examples })) {
+    for (const fault of await fc.sample(anyFault, { seed, numRuns, examples })) {
       await inject(fault, live());
       await recover();
     }

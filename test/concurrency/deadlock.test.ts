@@ -59,10 +59,10 @@ test("a transaction may wait for two others, and one wait ends without the other
   assert.is(detect(graph, wait(3, 1), 0, TTL).type, "circle");
 });
 
-test("a circle is found exactly where there is one", () => {
+test("a circle is found exactly where there is one", async () => {
   const node = fc.integer({ min: 1, max: 6 });
   const pair = fc.tuple(node, node).filter(([a, b]) => a !== b);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(pair, { maxLength: 30 }), (pairs) => {
       let graph = noEdges();
       const edges: [number, number][] = [];
@@ -86,7 +86,7 @@ test("a circle is found exactly where there is one", () => {
         }
       }
     }),
-    { includeErrorInReport: true, numRuns: 300 },
+    { numRuns: 300 },
   );
 });
 

@@ -172,18 +172,18 @@ function act(world: World, [kind, a, b, c]: readonly [string, number, number, nu
   }
 }
 
-test("every reported deadlock was a real cycle, under any message faults", () => {
-  fc.assert(
+test("every reported deadlock was a real cycle, under any message faults", async () => {
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 80, size: "max" }), (actions) => {
       const world = new World();
       for (const one of actions) act(world, one);
     }),
-    { includeErrorInReport: true, numRuns: 1000 },
+    { numRuns: 1000 },
   );
 });
 
-test("no cycle remains once messages arrive and waits are reported again", () => {
-  fc.assert(
+test("no cycle remains once messages arrive and waits are reported again", async () => {
+  await fc.assert(
     fc.property(fc.array(action, { maxLength: 60, size: "max" }), (actions) => {
       const world = new World();
       for (const one of actions) act(world, one);
@@ -195,7 +195,7 @@ test("no cycle remains once messages arrive and waits are reported again", () =>
       }
       assert.not.ok(world.hasCircle());
     }),
-    { includeErrorInReport: true, numRuns: 500 },
+    { numRuns: 500 },
   );
 });
 

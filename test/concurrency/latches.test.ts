@@ -32,11 +32,11 @@ test("a call that gives up while it waits lets those behind it pass", () => {
   assert.equal(release(left.latches, Ticket(1)).granted, [3]);
 });
 
-test("calls on a key go one at a time, in the order they came, and all of them go", () => {
-  fc.assert(
+test("calls on a key go one at a time, in the order they came, and all of them go", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(someKeys, fc.nat(3)), { maxLength: 40 }),
-      fc.infiniteStream(fc.nat(1000)),
+      fc.iterator(fc.nat(1000), { minLength: Infinity }),
       (calls, choices) => {
         let latches = noLatches();
         const keysOf = new Map<Ticket, ReadonlySet<Key>>();
@@ -77,7 +77,7 @@ test("calls on a key go one at a time, in the order they came, and all of them g
         assert.is(count, wanted);
       },
     ),
-    { includeErrorInReport: true, numRuns: 200 },
+    { numRuns: 200 },
   );
 });
 

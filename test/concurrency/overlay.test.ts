@@ -59,8 +59,8 @@ const move = fc.oneof(
   fc.record({ to: fc.constantFrom("next" as const, "previous" as const), key: fc.constant("") }),
 );
 
-test("cursor and get see both as if they were one, memory first", () => {
-  fc.assert(
+test("cursor and get see both as if they were one, memory first", async () => {
+  await fc.assert(
     fc.property(
       letters,
       letters,
@@ -92,7 +92,7 @@ test("cursor and get see both as if they were one, memory first", () => {
         }
       },
     ),
-    { includeErrorInReport: true, numRuns: 500 },
+    { numRuns: 500 },
   );
 });
 

@@ -34,9 +34,9 @@ test("news of an earlier version of the region changes nothing", () => {
   assert.equal(remember(known, resolved(1, 5, 900), at(10)), known);
 });
 
-test("the safe timestamp never falls and never exceeds the resolved ones received", () => {
+test("the safe timestamp never falls and never exceeds the resolved ones received", async () => {
   const update = fc.record({ index: fc.nat(30), ts: fc.nat(100), step: fc.nat(3) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(update), (list) => {
       let known: readonly ResolvedTs[] = [];
       let applied = 0;
@@ -54,7 +54,7 @@ test("the safe timestamp never falls and never exceeds the resolved ones receive
         before = safe;
       }
     }),
-    { includeErrorInReport: true, numRuns: 200 },
+    { numRuns: 200 },
   );
 });
 

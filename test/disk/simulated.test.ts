@@ -25,8 +25,8 @@ const contents = (disk: SimulatedDisk, file: string): Uint8Array => {
   return read.ok ? read.bytes : bytes();
 };
 
-test("synced bytes survive a loss of power whatever is written behind them", () => {
-  fc.assert(
+test("synced bytes survive a loss of power whatever is written behind them", async () => {
+  await fc.assert(
     fc.property(
       fc.integer(),
       fc.integer({ min: 0, max: 3000 }),
@@ -48,7 +48,7 @@ test("synced bytes survive a loss of power whatever is written behind them", () 
         assert.ok(left.subarray(synced).every((byte) => byte === 0 || byte === 2));
       },
     ),
-    { includeErrorInReport: true, numRuns: 200 },
+    { numRuns: 200 },
   );
 });
 

@@ -8,7 +8,7 @@ import { needsLinux } from "../systems/needs.ts";
 
 const test = suite("file system space");
 
-test("blocks are counted in frsize, whatever the preferred size of a transfer", () => {
+test("blocks are counted in frsize, whatever the preferred size of a transfer", async () => {
   const size = fc.constantFrom(512, 4096, 1 << 20);
   const counts = fc.property(
     size,
@@ -20,7 +20,7 @@ test("blocks are counted in frsize, whatever the preferred size of a transfer", 
       assert.equal(space, { capacity: blocks * frsize, free: bavail * frsize });
     },
   );
-  fc.assert(counts);
+  await fc.assert(counts);
 });
 
 test("without frsize, a large bsize does not inflate the space", () => {

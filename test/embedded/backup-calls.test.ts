@@ -22,7 +22,7 @@ import { failureOf, put, scratch, using } from "./databases.ts";
 const test = suite("embedded: backup calls");
 
 const [HOUR, DAY] = [3_600_000, 86_400_000];
-const runs = (numRuns: number) => ({ numRuns, endOnFailure: true, includeErrorInReport: true });
+const runs = (numRuns: number) => ({ numRuns, endOnFailure: true });
 const contentsOf = (path: string): Promise<string[]> =>
   using(path, async ({ client }) => pairsOf((await client.snapshot()).scan({})));
 
@@ -55,7 +55,7 @@ test("the call restores what the command does, with the same warnings", async ()
       { requiredKeys: [] },
     ),
   });
-  const property = fc.asyncProperty(setup, async ({ commits, at, leadMs, state, keys }) => {
+  const property = fc.property(setup, async ({ commits, at, leadMs, state, keys }) => {
     const path = scratch();
     const from = composeTimestamp(Date.now() + leadMs, 0);
     const after = (count: number): Timestamp => Timestamp(from + BigInt(count));
@@ -102,7 +102,7 @@ test("the call restores what the command does, with the same warnings", async ()
 
 test("a backup from a clock that was ahead warns, and is restored with its expiry", async () => {
   const lead = fc.integer({ min: 1, max: 100_000 }).map((days) => days * DAY + HOUR);
-  const property = fc.asyncProperty(lead, async (leadMs) => {
+  const property = fc.property(lead, async (leadMs) => {
     const [source, path, target, now] = [scratch(), scratch(), scratch(), Date.now.bind(Date)];
     Date.now = () => now() + leadMs;
     await using(source, ({ client }) => client.put("a", "1", { expireInMs: HOUR })).finally(
@@ -183,7 +183,7 @@ test("an incremental backup is exact with a base from another copy of the direct
     });
   };
   const examples: Parameters<typeof check>[] = [[["a"], ["b"], false]];
-  await fc.assert(fc.asyncProperty(written, written, fc.boolean(), check), {
+  await fc.assert(fc.property(written, written, fc.boolean(), check), {
     ...runs(2),
     examples,
   });

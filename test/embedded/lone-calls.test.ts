@@ -63,7 +63,7 @@ test("a guest reads what a model has, alone and beside other calls", () =>
       isQuick: fc.boolean(),
       reads: fc.array(key, { minLength: 1, maxLength: 3 }),
     });
-    const property = fc.asyncProperty(step, async ({ key: written, value, ...rest }) => {
+    const property = fc.property(step, async ({ key: written, value, ...rest }) => {
       const before = await guest.client.snapshot();
       const old = model.get(written)?.value;
       const { commitTs } = await rest.writer.client.transactionWithCommitTs(

@@ -3,6 +3,7 @@
  * removals.
  */
 import assert from "node:assert/strict";
+import { rejects } from "node:assert/strict";
 import * as fc from "fast-check";
 import { unreachable } from "../../engine/base/assert.ts";
 import * as ownership from "../../runtime/embedded/shared/ownership.ts";
@@ -100,8 +101,8 @@ function checkHistory(machine: Machine, events: readonly Event[]): void {
 const propertyOf = (machine: Machine) =>
   fc.property(anyHistory, (events) => checkHistory(machine, events));
 
-test("every process gets a role, an application owns, and only a fault ends one", () => {
-  fc.assert(propertyOf(ownership), { numRuns: Number(process.env["HISTORIES"] ?? 1000) });
+test("every process gets a role, an application owns, and only a fault ends one", async () => {
+  await fc.assert(propertyOf(ownership), { numRuns: Number(process.env["HISTORIES"] ?? 1000) });
 });
 
 type Edit = (state: ownership.State, input: ownership.Input) => Partial<ownership.Step> | false;
@@ -118,7 +119,7 @@ const BUGS: Record<string, Edit> = {
 };
 
 for (const [name, edit] of Object.entries(BUGS)) {
-  test(`the checks find the bug: ${name}`, () => {
+  test(`the checks find the bug: ${name}`, async () => {
     const step: Machine["step"] = (state, input, nowMs) => {
       const edited = edit(state, input);
       return edited === false
@@ -126,7 +127,7 @@ for (const [name, edit] of Object.entries(BUGS)) {
         : { state, effects: [], ...edited };
     };
     const property = propertyOf({ start: ownership.start, step });
-    assert.ok(fc.check(property, { numRuns: 5000, endOnFailure: true }).failed);
+    await rejects(fc.assert(property, { numRuns: 5000, endOnFailure: true }), /Property failed/);
   });
 }
 

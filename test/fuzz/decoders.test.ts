@@ -28,7 +28,7 @@ interface Codec<T> {
 }
 
 /** Returns how many inputs were accepted. */
-function fuzz<T>(codec: Codec<T>, valid: fc.Arbitrary<T>, runs: number): number {
+async function fuzz<T>(codec: Codec<T>, valid: fc.Arbitrary<T>, runs: number): Promise<number> {
   let accepted = 0;
   const property = fc.property(mutated(valid.map((value) => codec.encode(value))), (bytes) => {
     const decoded = codec.decode(bytes);
@@ -36,38 +36,38 @@ function fuzz<T>(codec: Codec<T>, valid: fc.Arbitrary<T>, runs: number): number 
     accepted += 1;
     assert.equal(codec.decode(codec.encode(decoded.value)), decoded);
   });
-  fc.assert(property, fuzzOptions(runs));
+  await fc.assert(property, fuzzOptions(runs));
   return accepted;
 }
 
-test("mutated protobuf messages of every type", () => {
+test("mutated protobuf messages of every type", async () => {
   let accepted = 0;
   for (const name of messageNames) {
-    const samples = fc.sample(anyMessage(name, 2), { ...fuzzOptions(0), numRuns: 2 });
-    accepted += fuzz(codecOf(name), fc.constantFrom(...samples), 20);
+    const samples = await fc.sample(anyMessage(name, 2), { ...fuzzOptions(0), numRuns: 2 });
+    accepted += await fuzz(codecOf(name), fc.constantFrom(...samples), 20);
   }
   assert.ok(accepted > 100);
 });
 
-test("mutated messages between stores", () => {
+test("mutated messages between stores", async () => {
   const codec: Codec<StoreMessage> = {
     encode: (message) => encodeStoreMessage(message, wire),
     decode: (bytes) => decodeStoreMessage(bytes, wire),
   };
-  assert.ok(fuzz(codec, fc.constantFrom(...storeMessages()), 4000) > 50);
+  assert.ok((await fuzz(codec, fc.constantFrom(...storeMessages()), 4000)) > 50);
 });
 
-test("mutated batches of appends", () => {
+test("mutated batches of appends", async () => {
   const appends = storeMessages().filter(fitsAppendBatch);
   const codec: Codec<readonly AppendEnvelope[]> = {
     encode: (batch) => encodeAppendBatch(batch, createWriter()),
     decode: decodeAppendBatch,
   };
-  assert.ok(fuzz(codec, fc.subarray(appends, { minLength: 1 }), 2000) > 50);
+  assert.ok((await fuzz(codec, fc.subarray(appends, { minLength: 1 }), 2000)) > 50);
 });
 
-test("mutated messages between placement members", () => {
-  const accepted = fuzz(
+test("mutated messages between placement members", async () => {
+  const accepted = await fuzz(
     {
       encode: (message) => encodeMessage(message, wire),
       decode: (bytes) => decodeMessage(bytes, wire),
@@ -78,7 +78,7 @@ test("mutated messages between placement members", () => {
   assert.ok(accepted > 50);
 });
 
-test("mutated peer frames split the same way wherever TCP cuts them", () => {
+test("mutated peer frames split the same way wherever TCP cuts them", async () => {
   const anyStream = fc
     .array(fc.uint8Array())
     .map((messages) =>
@@ -96,7 +96,7 @@ test("mutated peer frames split the same way wherever TCP cuts them", () => {
   const property = fc.property(mutated(anyStream), fc.nat(9), (bytes, size) => {
     assert.equal(split(Buffer.from(bytes), size + 1), split(Buffer.from(bytes), bytes.length));
   });
-  fc.assert(property, fuzzOptions(500));
+  await fc.assert(property, fuzzOptions(500));
 });
 
 test.run();

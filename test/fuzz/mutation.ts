@@ -1,9 +1,8 @@
 /** Seeded mutation of valid input. `FC_SEED` and `FC_RUNS` search elsewhere, and longer. */
 import * as fc from "fast-check";
 
-export const fuzzOptions = (runs: number): { numRuns: number; includeErrorInReport: true } => ({
+export const fuzzOptions = (runs: number): { numRuns: number } => ({
   numRuns: Number(process.env["FC_RUNS"] ?? runs),
-  includeErrorInReport: true,
 });
 
 /** Boundaries of varints, and MessagePack's nil, float, 64-bit and 32-bit-length tags. */

@@ -28,33 +28,35 @@ const shapes = (bug: fc.Arbitrary<Bug | undefined>): fc.Arbitrary<Shape> =>
   });
 const choices = fc.array(fc.nat(), { maxLength: 150, size: "max" });
 
-test("both checkers accept the histories of a correct store", () => {
+test("both checkers accept the histories of a correct store", async () => {
   const right = shapes(fc.constant(undefined));
-  fc.assert(
+  await fc.assert(
     fc.property(right, choices, (shape, steps) => {
       const history = modelHistory(shape, steps);
       const isolation = shape.allLock ? "serializable" : "snapshot";
       assert.equal(checkIsolation(history, { isolation, order: "real time" }), []);
       assert.equal(checkSnapshots(history), []);
     }),
-    { includeErrorInReport: true, numRuns: 300 },
+    { numRuns: 300 },
   );
 });
 
-test("a history that fails by its values also fails by its timestamps", () => {
-  fc.assert(
+test("a history that fails by its values also fails by its timestamps", async () => {
+  await fc.assert(
     fc.property(shapes(fc.constantFrom(...BUGS)), choices, (shape, steps) => {
       const history = modelHistory(shape, steps);
       const byData = checkIsolation(history, STRONG);
       if (byData.length > 0) assert.ok(checkSnapshots(history).length > 0, byData[0]?.text);
     }),
-    { includeErrorInReport: true, numRuns: 400 },
+    { numRuns: 400 },
   );
 });
 
-test("each bug of a store is found by both checkers in most histories of 600 steps", () => {
+test("each bug of a store is found by both checkers in most histories of 600 steps", async () => {
   // About one history in twenty hides its bug, so fewer samples would fail with some seeds.
-  const samples = fc.sample(fc.array(fc.nat(), { minLength: 600, maxLength: 600 }), 30);
+  const samples = await fc.sample(fc.array(fc.nat(), { minLength: 600, maxLength: 600 }), {
+    numRuns: 30,
+  });
   for (const bug of BUGS) {
     const found = { byData: 0, byTimestamps: 0 };
     for (const steps of samples) {

@@ -32,14 +32,13 @@ const userAction: fc.Arbitrary<UserAction> = fc.oneof(
   fc.constant({ type: "heal" as const }),
 );
 
-test("a play that was written reads as it was", () => {
-  fc.assert(
+test("a play that was written reads as it was", async () => {
+  await fc.assert(
     fc.property(fc.array(userAction), (userActions) => {
       const actions = userActions.map((one, i): Action => ({ atUs: i * 10, after: i, deed: one }));
       const play = { cluster: FIRST_PLAN, actions };
       assert.equal(readPlay(writePlay(play)), { ok: true, play });
     }),
-    { includeErrorInReport: true },
   );
 });
 

@@ -115,8 +115,8 @@ function sweepAll(store: Store, safePoint: number, limit: number): void {
   }
 }
 
-test("compacting any subset of the versions changes no read at or above the safe point", () => {
-  fc.assert(
+test("compacting any subset of the versions changes no read at or above the safe point", async () => {
+  await fc.assert(
     fc.property(
       anyHistory,
       fc.integer({ min: 0, max: LAST }),
@@ -130,12 +130,12 @@ test("compacting any subset of the versions changes no read at or above the safe
         }
       },
     ),
-    { includeErrorInReport: true, numRuns: 60 },
+    { numRuns: 60 },
   );
 });
 
-test("a sweep in batches of any size keeps one put at or below the safe point, with its value", () => {
-  fc.assert(
+test("a sweep in batches of any size keeps one put at or below the safe point, with its value", async () => {
+  await fc.assert(
     fc.property(
       anyHistory,
       fc.integer({ min: 0, max: LAST }),
@@ -166,7 +166,7 @@ test("a sweep in batches of any size keeps one put at or below the safe point, w
         assert.equal(new Set(entriesOf(store, "default").map(([key]) => key)), values);
       },
     ),
-    { includeErrorInReport: true, numRuns: 60 },
+    { numRuns: 60 },
   );
 });
 
@@ -238,8 +238,8 @@ test("a version that is invalid by its GC fence is removed, after the older vers
   assert.equal(entriesOf(store, "write"), []);
 });
 
-test("a replica that has collected before it applies an ingestion reads what the leader reads", () => {
-  fc.assert(
+test("a replica that has collected before it applies an ingestion reads what the leader reads", async () => {
+  await fc.assert(
     fc.property(
       anyHistory,
       fc.integer({ min: 1, max: LAST }),
@@ -262,7 +262,7 @@ test("a replica that has collected before it applies an ingestion reads what the
         assert.equal(entriesOf(follower, "write"), entriesOf(leader, "write"));
       },
     ),
-    { includeErrorInReport: true, numRuns: 100 },
+    { numRuns: 100 },
   );
 });
 

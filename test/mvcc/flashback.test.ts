@@ -27,7 +27,7 @@ const anyHistory = fc.record({
   count: fc.nat(KEYS.length),
 });
 
-test("a flashback restores its range, leaves other keys alone, and keeps old versions", () => {
+test("a flashback restores its range, leaves other keys alone, and keeps old versions", async () => {
   const property = fc.property(anyHistory, ({ actions, back, first, count }) => {
     const store = new Store();
     actions.forEach(([deed, key], i) => store.say(ACTIONS[deed]!(KEYS[key]!, (i + 1) * STEP)));
@@ -63,7 +63,7 @@ test("a flashback restores its range, leaves other keys alone, and keeps old ver
       assert.is(store.say(`locks @max ${key}..${key}0`), "ok", "no lock is left");
     }
   });
-  fc.assert(property, { includeErrorInReport: true, numRuns: 100 });
+  await fc.assert(property, { numRuns: 100 });
 });
 
 test("a flashback that was rolled back is not prepared again", () => {

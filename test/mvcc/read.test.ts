@@ -247,15 +247,15 @@ function check({ store, seen }: Past, readTs: number): void {
   assert.is(store.ask("down", "", BigInt(readTs)).text, told(expected.toReversed()));
 }
 
-test("a read sees the newest put at or below its timestamp: get, scan and reverse scan", () => {
-  fc.assert(
+test("a read sees the newest put at or below its timestamp: get, scan and reverse scan", async () => {
+  await fc.assert(
     fc.property(anyHistory, fc.nat(650), (history, readTs) => check(pastOf(history), readTs)),
-    { includeErrorInReport: true, numRuns: 150 },
+    { numRuns: 150 },
   );
 });
 
-test("collecting garbage changes no read at or above the safe point, however often it stops", () => {
-  fc.assert(
+test("collecting garbage changes no read at or above the safe point, however often it stops", async () => {
+  await fc.assert(
     fc.property(anyHistory, fc.nat(650), fc.nat(100), (history, safePoint, more) => {
       const past = pastOf(history);
       for (const key of KEYS) {
@@ -271,7 +271,7 @@ test("collecting garbage changes no read at or above the safe point, however oft
       }
       check(past, safePoint + more);
     }),
-    { includeErrorInReport: true, numRuns: 60 },
+    { numRuns: 60 },
   );
 });
 
@@ -300,8 +300,8 @@ test("GC keeps at most one put at or below the safe point", () => {
   assert.is(deleted.decide(Timestamp(9n), recordOf("put")), "drop");
 });
 
-test("a key of arbitrary bytes can be written and read", () => {
-  fc.assert(
+test("a key of arbitrary bytes can be written and read", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 20 }), (bytes) => {
       const key = String.fromCharCode(...bytes) as Key;
       const store = new Records();
@@ -315,7 +315,7 @@ test("a key of arbitrary bytes can be written and read", () => {
       assert.ok(response.method === "KvScan" && response.response.pairs[0]?.key === key);
       assert.is(textOf(new Uint8Array(0)), "");
     }),
-    { includeErrorInReport: true, numRuns: 100 },
+    { numRuns: 100 },
   );
 });
 

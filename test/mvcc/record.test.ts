@@ -180,8 +180,8 @@ const anyWrite: fc.Arbitrary<Write> = plain({
   expiresAtMs: fc.oneof(fc.constant(0), fc.maxSafeNat()),
 });
 
-test("records that share a writer are those that are written alone", () => {
-  fc.assert(
+test("records that share a writer are those that are written alone", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(anyLock, anyWrite)), (pairs) => {
       const to = new FieldWriter();
       assert.equal(
@@ -191,12 +191,12 @@ test("records that share a writer are those that are written alone", () => {
         pairs.flatMap(([lock, write]) => [encodeLock(lock), encodeWrite(write)]).map(hex),
       );
     }),
-    { includeErrorInReport: true, numRuns: 40 },
+    { numRuns: 40 },
   );
 });
 
-test("records survive encoding and decoding", () => {
-  fc.assert(
+test("records survive encoding and decoding", async () => {
+  await fc.assert(
     fc.property(anyLock, anyWrite, anyKeys, (lock, write, key) => {
       assert.equal(decodeLock(encodeLock(lock)), { ok: true, lock });
       assert.equal(decodeWrite(encodeWrite(write)), { ok: true, write });
@@ -204,12 +204,12 @@ test("records survive encoding and decoding", () => {
       assert.is(isRewritten(encodeWrite(write)), rewritten);
       assert.is(decodeKey(encodeKey(key)), key);
     }),
-    { includeErrorInReport: true, numRuns: 300 },
+    { numRuns: 300 },
   );
 });
 
-test("decoding invalid bytes returns an offset, and never throws", () => {
-  fc.assert(
+test("decoding invalid bytes returns an offset, and never throws", async () => {
+  await fc.assert(
     fc.property(anyLock, anyWrite, fc.nat(), fc.nat(255), (lock, write, place, byte) => {
       for (const [record, decode] of [
         [encodeLock(lock), decodeLock],
@@ -224,7 +224,7 @@ test("decoding invalid bytes returns an offset, and never throws", () => {
         assert.ok(wrong.ok || wrong.offset <= record.length);
       }
     }),
-    { includeErrorInReport: true, numRuns: 300 },
+    { numRuns: 300 },
   );
 });
 

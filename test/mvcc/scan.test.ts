@@ -56,8 +56,8 @@ function storeOf(stories: readonly KeyStory[]): Store {
   return store;
 }
 
-test("a scan agrees with point reads, for any locks and any resolved or committed transactions", () => {
-  fc.assert(
+test("a scan agrees with point reads, for any locks and any resolved or committed transactions", async () => {
+  await fc.assert(
     fc.property(
       fc.array(anyKey, { minLength: KEYS.length, maxLength: KEYS.length }),
       fc.integer({ min: 1, max: 9 }),
@@ -86,7 +86,7 @@ test("a scan agrees with point reads, for any locks and any resolved or committe
         );
       },
     ),
-    { includeErrorInReport: true, numRuns: 300 },
+    { numRuns: 300 },
   );
 });
 

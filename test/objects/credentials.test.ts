@@ -14,7 +14,7 @@ import { failure, FakeS3 } from "./fake-s3.ts";
 
 const test = suite("objects: credentials");
 
-const runs = (numRuns: number) => ({ numRuns, includeErrorInReport: true });
+const runs = (numRuns: number) => ({ numRuns });
 const oneOf = <const T>(...values: T[]): fc.Arbitrary<T> => fc.constantFrom(...values);
 const keys = (id: string): string => `aws_access_key_id = ${id}\naws_secret_access_key = secret\n`;
 
@@ -84,7 +84,7 @@ test("keys that AWS's provider finds in the files are read as it reads them", as
     .map(([mark, sections, end]) => mark + sections.flat(2).join(end));
   const bare = await withoutProviders();
   let found = 0;
-  const property = fc.asyncProperty(file, file, oneOf("default", "a.b"), (one, config, profile) => {
+  const property = fc.property(file, file, oneOf("default", "a.b"), (one, config, profile) => {
     const HOME = homeWith({ one, ".aws/config": config });
     return isolated(
       { HOME, AWS_PROFILE: profile, AWS_SHARED_CREDENTIALS_FILE: "~/one" },
@@ -117,7 +117,7 @@ test("credentials come from the source that AWS's chain chooses, or need its pac
   );
   const variables = fc.subarray(["keys", "profile", "token", "container"] as const);
   const logger = { debug() {}, info() {}, warn() {}, error() {} };
-  const property = fc.asyncProperty(profile, profile, variables, (own, config, set) => {
+  const property = fc.property(profile, profile, variables, (own, config, set) => {
     const HOME = homeWith({
       ".aws/credentials": `[default]\n${own.join("")}[other]\n${keys("other")}`,
       ".aws/config": `[default]\n${config.join("")}`,
@@ -160,7 +160,7 @@ test("a token goes to the service that it is for, never to the general endpoint"
   };
   const source = oneOf("variables", "identity", "role", "sso");
   const place = oneOf("none", "variable", "file");
-  const property = fc.asyncProperty(source, place, place, (kind, general, own) => {
+  const property = fc.property(source, place, place, (kind, general, own) => {
     const endpoints =
       (general === "file" ? `endpoint_url = ${s3.url}\n` : "") +
       (own === "file" ? "services = own\n" : "");
@@ -197,7 +197,7 @@ test("credentials that S3 calls expired are renewed, and the request is repeated
   const source = oneOf("file", "token", "container", "process");
   const code = oneOf("ExpiredToken", "TokenRefreshRequired", "InvalidAccessKeyId");
   const [accepted, late] = [fc.integer({ min: 1, max: 5 }), fc.nat(1)];
-  const property = fc.asyncProperty(source, code, accepted, late, (kind, error, left, delay) => {
+  const property = fc.property(source, code, accepted, late, (kind, error, left, delay) => {
     const config =
       kind === "process" ? `[default]\n${printingProcess(join("$HOME", "printed"))}` : "";
     const HOME = homeWith({ token: "jwt", ".aws/config": config });

@@ -22,7 +22,7 @@ test("files of any chunks are written and read at once, and failures name their 
   const storage = new LocalStorage(join(root, "chunks"), files);
   const size = fc.oneof(fc.nat(100), fc.constant(1 << 20), fc.nat(2 << 20));
   const file = fc.record({ sizes: fc.array(size, { maxLength: 3 }), offset: size, most: size });
-  const roundTrip = fc.asyncProperty(fc.array(file, { maxLength: 6 }), async (all) => {
+  const roundTrip = fc.property(fc.array(file, { maxLength: 6 }), async (all) => {
     const checks = all.map(async ({ sizes, offset, most }, i) => {
       const chunks = sizes.map((length) => randomBytes(length));
       const whole = Buffer.concat(chunks);

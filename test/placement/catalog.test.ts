@@ -49,13 +49,12 @@ test("the first cluster id drawn stays", () => {
   assert.is(catalog.clusterId, 7n);
 });
 
-test("a cluster id is exact as a number, whatever it is drawn from", () => {
-  fc.assert(
+test("a cluster id is exact as a number, whatever it is drawn from", async () => {
+  await fc.assert(
     fc.property(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), (seed) => {
       const id = clusterIdFrom(seed);
       assert.ok(id > 0n && id <= BigInt(Number.MAX_SAFE_INTEGER));
     }),
-    { includeErrorInReport: true },
   );
 });
 
@@ -236,7 +235,7 @@ const anyCommand: fc.Arbitrary<Command> = fc.oneof(
   }),
 );
 
-test("commands and catalogs survive their bytes", () => {
+test("commands and catalogs survive their bytes", async () => {
   const property = fc.property(fc.array(anyCommand, { maxLength: 12 }), (commands) => {
     let catalog = emptyCatalog(PEERS);
     for (const command of commands) {
@@ -253,7 +252,7 @@ test("commands and catalogs survive their bytes", () => {
     assert.equal(decoded.value.stores, catalog.stores);
     assert.equal(decoded.value.peers, PEERS);
   });
-  fc.assert(property, { includeErrorInReport: true });
+  await fc.assert(property);
 });
 
 test("a catalog that names no peers has the first ones", () => {

@@ -299,7 +299,7 @@ test("a region that lacks replicas gets a voter in the zone of one that cannot c
   }
 });
 
-test("repairs end if stores are full or share nodes or zones", () => {
+test("repairs end if stores are full or share nodes or zones", async () => {
   const anyStore = fc.record({
     health: fc.constantFrom<StoreHealth>("up", "up", "up", "disconnected", "down", "offline"),
     isFull: fc.boolean(),
@@ -339,7 +339,7 @@ test("repairs end if stores are full or share nodes or zones", () => {
     [[free, free, full, full, free], 5, 5, null, ""],
     [[free, full, free, full, free], 4, 5, ["a", "b", "c", "d", "e", "c"], "zone"],
   ];
-  fc.assert(property, { examples, numRuns: 2000, includeErrorInReport: true });
+  await fc.assert(property, { examples, numRuns: 2000 });
 });
 
 test("a leader is replaced although the other voter's store does not reach PD", () => {
@@ -354,7 +354,7 @@ test("an only voter on a down store stays while the region gets its second one",
   assert.equal(runningOperator(context, 1)!.plan.steps.at(-1), { type: "promote", store: 2 });
 });
 
-test("repairs end for any stores, and satisfy the rule if enough stores are up", () => {
+test("repairs end for any stores, and satisfy the rule if enough stores are up", async () => {
   const anyHealth = fc.constantFrom("up", "up", "up", "disconnected", "down", "offline");
   const property = fc.property(
     fc.array(anyHealth, { minLength: 1, maxLength: 6 }),
@@ -388,7 +388,7 @@ test("repairs end for any stores, and satisfy the rule if enough stores are up",
       assert.is(new Set(taken).size, maxReplicas, `on hosts ${taken.join(", ")}`);
     },
   );
-  fc.assert(property, { includeErrorInReport: true });
+  await fc.assert(property);
 });
 
 test.run();

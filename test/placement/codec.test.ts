@@ -65,13 +65,12 @@ test("the bytes of a snapshot are laid out as they have always been", () => {
   assert.is(hex(encodeMessage(snapshot, wire)), "9401039309029593010203909090c2c4020708");
 });
 
-test("bytes that are no message are refused with a reason, never by an exception", () => {
-  fc.assert(
+test("bytes that are no message are refused with a reason, never by an exception", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
       const decoded = decodeMessage(bytes, wire);
       if (!decoded.ok) assert.ok(decoded.reason.length > 0);
     }),
-    { includeErrorInReport: true },
   );
 });
 

@@ -156,7 +156,7 @@ function recover(cluster: Cluster): void {
   }
 }
 
-test("timestamps rise in real time and ids never repeat, through crashes, cuts, pauses and clocks", () => {
+test("timestamps rise in real time and ids never repeat, through crashes, cuts, pauses and clocks", async () => {
   const property = fc.property(
     fc.integer({ min: 0, max: 0xffff }),
     fc.array(anyFault, { minLength: 4, maxLength: 25 }),
@@ -183,7 +183,7 @@ test("timestamps rise in real time and ids never repeat, through crashes, cuts, 
       clients.check();
     },
   );
-  fc.assert(property, { includeErrorInReport: true, numRuns: 25 });
+  await fc.assert(property, { numRuns: 25 });
 });
 
 test("a leader that is cut off grants nothing once another may lead", () => {
@@ -257,7 +257,7 @@ function askUntilGranted(cluster: Cluster, member: number): bigint {
   return granted!;
 }
 
-test("what was acknowledged survives the loss of all power at once", () => {
+test("what was acknowledged survives the loss of all power at once", async () => {
   const property = fc.property(
     fc.integer({ min: 0, max: 0xffff }),
     fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 2, maxLength: 6 }),
@@ -283,10 +283,10 @@ test("what was acknowledged survives the loss of all power at once", () => {
       }
     },
   );
-  fc.assert(property, { includeErrorInReport: true, numRuns: 20 });
+  await fc.assert(property, { numRuns: 20 });
 });
 
-test("a cluster is bootstrapped once, however many try and whoever leads", () => {
+test("a cluster is bootstrapped once, however many try and whoever leads", async () => {
   const property = fc.property(fc.integer({ min: 0, max: 0xffff }), (seed) => {
     const cluster = new Cluster(3, seed);
     const header = cluster.header();
@@ -316,7 +316,7 @@ test("a cluster is bootstrapped once, however many try and whoever leads", () =>
     assert.ok(stores.length <= 1);
     if (won.length === 1) assert.equal(stores, [won[0]!.store]);
   });
-  fc.assert(property, { includeErrorInReport: true, numRuns: 15 });
+  await fc.assert(property, { numRuns: 15 });
 });
 
 test("a new leader knows every region that was split before, without having heard of it", () => {

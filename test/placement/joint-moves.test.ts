@@ -58,7 +58,7 @@ function votersAtRest(
   }
 }
 
-test("during removals of stores and changes of max-replicas, with any learners left over", () => {
+test("during removals of stores and changes of max-replicas, with any learners left over", async () => {
   const property = fc.property(
     anyVoters,
     anyCount,
@@ -77,10 +77,10 @@ test("during removals of stores and changes of max-replicas, with any learners l
       assert.not(last.some((id) => offline.includes(id)));
     },
   );
-  fc.assert(property, { numRuns: 500, includeErrorInReport: true });
+  await fc.assert(property, { numRuns: 500 });
 });
 
-test("during a move to any other voters and leader", () => {
+test("during a move to any other voters and leader", async () => {
   const property = fc.property(anyVoters, anyVoters, (before, voters) => {
     const info = reportOf({ id: 1, peers: before.map((id) => voter(id, id)) });
     const context = contextOf(shapes([]), voters.length, { "replica-schedule-limit": 0 });
@@ -89,7 +89,7 @@ test("during a move to any other voters and leader", () => {
     startOperator(context, info, { description: "move", kind: "admin", priority: "urgent", steps });
     assert.equal(new Set(votersAtRest(context, info, [])), new Set(voters));
   });
-  fc.assert(property, { numRuns: 300, includeErrorInReport: true });
+  await fc.assert(property, { numRuns: 300 });
 });
 
 const TWO_IN_B: readonly StoreShape[] = ["a", "b", "b", "c"].map((zone) => ({ location: [zone] }));
@@ -119,7 +119,7 @@ test("a better isolated learner replaces a pending follower rather than a live o
   assert.equal(step, { type: "joint", voters: [1, 2, 4] });
 });
 
-test("if extra replicas are kept, a replaced voter stays as a learner", () => {
+test("if extra replicas are kept, a replaced voter stays as a learner", async () => {
   const settings = { ...UNLIMITED, "enable-remove-extra-replica": false };
   const property = fc.property(anyVoters, fc.subarray(STORES.slice(0, 6)), (before, offline) => {
     const context = contextOf(shapes(offline), before.length, settings);
@@ -136,7 +136,7 @@ test("if extra replicas are kept, a replaced voter stays as a learner", () => {
     assert.is(voters.length, before.length);
     assert.not(voters.some((id) => offline.includes(id)));
   });
-  fc.assert(property, { includeErrorInReport: true });
+  await fc.assert(property);
 });
 
 test("only its own setting stops the replacement of a voter on a removed store", () => {

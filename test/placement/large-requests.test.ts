@@ -151,8 +151,8 @@ function rebuild(before: RuleSet, edits: readonly RuleEdit[]): RuleSet | string 
   return ruleSetOf(rules, groups);
 }
 
-test("edited placement rules have the index, or the error, of a full rebuild", () => {
-  fc.assert(
+test("edited placement rules have the index, or the error, of a full rebuild", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.array(anyEdit, { maxLength: 3 }), { minLength: 20 }), (changes) => {
       let rules = defaultRules();
       for (const edits of changes) {
@@ -164,13 +164,13 @@ test("edited placement rules have the index, or the error, of a full rebuild", (
   );
 });
 
-test("edited label rules have the index of a full rebuild", () => {
+test("edited label rules have the index of a full rebuild", async () => {
   const anyRule = fc.record({
     id: anyId,
     index: fc.nat(1),
     ranges: fc.array(anySpan, { maxLength: 2 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyRule, { minLength: 10 }), (changes) => {
       let labels = noLabelRules();
       for (const rule of changes) {

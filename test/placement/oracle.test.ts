@@ -171,7 +171,7 @@ const anyEvent: fc.Arbitrary<Event> = fc.oneof(
   { weight: 1, arbitrary: fc.constant<Event>({ type: "elect" }) },
 );
 
-test("grants only rise, over every leader, clock and lost proposal", () => {
+test("grants only rise, over every leader, clock and lost proposal", async () => {
   const property = fc.property(fc.array(anyEvent, { maxLength: 80 }), (events) => {
     let now = { monotonicMs: 0, wallMs: 1e9 };
     let durable = 0;
@@ -211,7 +211,7 @@ test("grants only rise, over every leader, clock and lost proposal", () => {
       }
     }
   });
-  fc.assert(property, { includeErrorInReport: true });
+  await fc.assert(property);
 });
 
 /** Mostly times that are close enough to collide, and sometimes any number at all. */
@@ -243,7 +243,7 @@ const anyAction = fc.record({
   counts: fc.array(fc.constantFrom(1, 2, LOGICAL_END / 2, LOGICAL_END - 1), { maxLength: 4 }),
 });
 
-test("timestamps are unique and increase across leaders, for any estimates of the time", () => {
+test("timestamps are unique and increase across leaders, for any estimates of the time", async () => {
   let grants = 0;
   const anyActions = fc.array(anyAction, { maxLength: 40, size: "max" });
   const property = fc.property(anyEstimate, anyActions, (first, actions) => {
@@ -276,7 +276,7 @@ test("timestamps are unique and increase across leaders, for any estimates of th
       }
     }
   });
-  fc.assert(property, { includeErrorInReport: true, numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
   assert.ok(grants > 1000, `only ${grants} grants were judged`);
 });
 

@@ -130,7 +130,7 @@ const REMOVE: Change = { type: "remove_stores", stores: [1], isLost: false };
 
 test("a node or replica may go exactly if a connected majority remains", async () => {
   await fc.assert(
-    fc.asyncProperty(node, anyFaults, async (count, faults) => {
+    fc.property(node, anyFaults, async (count, faults) => {
       const [layout, all] = [layoutOf(votersOf(count)), upTo(count)];
       const approves = async (change: Change): Promise<boolean> =>
         (await objections(change, layout, faults)).length === 0;
@@ -167,7 +167,7 @@ test("a joint configuration needs one connected majority of the old and the new 
     maxLength: 6,
   });
   await fc.assert(
-    fc.asyncProperty(roles, anyFaults, async (others, faults) => {
+    fc.property(roles, anyFaults, async (others, faults) => {
       const all = [Voter, ...others];
       const sets = [IncomingVoter, DemotingVoter].map((out) =>
         upTo(all.length).filter((id) => all[id - 1] !== out),
@@ -179,7 +179,7 @@ test("a joint configuration needs one connected majority of the old and the new 
 
 test("only stores that are down are given as the cause, which leads to unsafe recovery", async () => {
   await fc.assert(
-    fc.asyncProperty(anyFaults, fc.boolean(), async (faults, isMoving) => {
+    fc.property(anyFaults, fc.boolean(), async (faults, isMoving) => {
       let confVer = 5;
       const actual = (): Region => regionOf(votersOf(3), isMoving ? ++confVer : confVer);
       const found = await objections(REMOVE, layoutOf(votersOf(3), 4), { ...faults, actual });
@@ -235,30 +235,25 @@ test("rules name their loss of voters, and need stores unless they are settings"
       0,
     );
   await fc.assert(
-    fc.asyncProperty(
-      anyRules.map(setOf),
-      anyRules.map(setOf),
-      node,
-      async (before, rules, count) => {
-        const layout = { ...layoutOf([Voter], count), rules: before };
-        const change = { type: "set_rules", rules, stores: layout.stores } as const;
-        const decision = await decide(change, layout);
-        const ofSetting = await decide({ ...change, isSetting: true }, layout);
-        is(ofSetting.objections.length, 0);
-        is(ofSetting.warnings.length, decision.objections.length);
-        const keeps = ["a", "c", "e"].every(
-          (at) =>
-            countAt(rules, at, /voter|follower/) >=
-            Math.min(count, countAt(before, at, /voter|follower/)),
-        );
-        const fits = ["a", "c", "e"].every((at) => countAt(rules, at, /./) <= count);
-        const fitsAsWell = ["a", "c", "e"].every(
-          (at) => countAt(rules, at, /./) <= Math.max(count, countAt(before, at, /./)),
-        );
-        ok(decision.objections.length === 0 ? fitsAsWell : !fits);
-        is(decision.losses.length === 0, keeps);
-      },
-    ),
+    fc.property(anyRules.map(setOf), anyRules.map(setOf), node, async (before, rules, count) => {
+      const layout = { ...layoutOf([Voter], count), rules: before };
+      const change = { type: "set_rules", rules, stores: layout.stores } as const;
+      const decision = await decide(change, layout);
+      const ofSetting = await decide({ ...change, isSetting: true }, layout);
+      is(ofSetting.objections.length, 0);
+      is(ofSetting.warnings.length, decision.objections.length);
+      const keeps = ["a", "c", "e"].every(
+        (at) =>
+          countAt(rules, at, /voter|follower/) >=
+          Math.min(count, countAt(before, at, /voter|follower/)),
+      );
+      const fits = ["a", "c", "e"].every((at) => countAt(rules, at, /./) <= count);
+      const fitsAsWell = ["a", "c", "e"].every(
+        (at) => countAt(rules, at, /./) <= Math.max(count, countAt(before, at, /./)),
+      );
+      ok(decision.objections.length === 0 ? fitsAsWell : !fits);
+      is(decision.losses.length === 0, keeps);
+    }),
     { numRuns: 300 },
   );
 });
@@ -309,7 +304,7 @@ test("the remaining stores must differ in node and isolation level, and have spa
   match(problems(99).join(), "lack space for 1 replica");
 });
 
-test("a store's replicas need what it uses, and no more than their size without compression", () => {
+test("a store's replicas need what it uses, and no more than their size without compression", async () => {
   const size = fc.integer({ min: 1, max: 2 ** 30 });
   const stores = fc.property(fc.array(size, { minLength: 1 }), size, (sizes, used) => {
     const all = UncompressedBytes(sizes.reduce((sum, one) => sum + one, 0));
@@ -319,7 +314,7 @@ test("a store's replicas need what it uses, and no more than their size without 
     const isSafeWithoutReport = needed(undefined) === all && needed(StoredBytes(0)) === all;
     return rounding >= 0 && rounding <= sizes.length && isSafeWithoutReport;
   });
-  fc.assert(stores);
+  await fc.assert(stores);
 });
 
 test.run();

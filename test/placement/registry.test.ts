@@ -180,7 +180,7 @@ const anyInfo = fc
     ),
   );
 
-test("over random reports it agrees with a plain list", () => {
+test("over random reports it agrees with a plain list", async () => {
   const property = fc.property(fc.array(anyInfo, { maxLength: 40 }), (infos) => {
     let registry = emptyRegistry();
     let list: readonly RegionInfo[] = [];
@@ -215,7 +215,7 @@ test("over random reports it agrees with a plain list", () => {
   });
   // A repeated report leaves the earlier, equal object in the registry.
   const repeated = [reportOf({ id: 1 }), reportOf({ id: 1 })];
-  fc.assert(property, { includeErrorInReport: true, examples: [[repeated]] });
+  await fc.assert(property, { examples: [[repeated]] });
 });
 
 test.run();

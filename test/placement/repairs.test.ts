@@ -40,13 +40,13 @@ function zoneRules(roles: readonly Rule["role"][]) {
 const isDone = ({ member: { context } }: Model): boolean =>
   [...all(context.leadership.registry)].every((info) => isReplicated(context, info));
 
-test("a region is replicated only with its leader and its isolation as the rules ask", () => {
+test("a region is replicated only with its leader and its isolation as the rules ask", async () => {
   const role = fc.constantFrom("voter", "leader", "follower");
   const roles = fc
     .tuple(role, role, role)
     .filter((some) => some.filter((one) => one === "leader").length < 2)
     .filter((some) => some.some((one) => one !== "follower"));
-  fc.assert(
+  await fc.assert(
     fc.property(roles, (some) => {
       const model = modelOf(["0", "1", "2"], { "halt-scheduling": true });
       const edits = zoneRules(some);
@@ -60,7 +60,7 @@ test("a region is replicated only with its leader and its isolation as the rules
   );
   const zone = fc.constantFrom("a", "b", "c");
   const isolated = { "location-labels": ["zone"], "isolation-level": "zone" };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.tuple(zone, zone, zone), (zones) => {
       is(isDone(modelOf(zones, isolated)), new Set(zones).size === 3);
     }),
@@ -82,7 +82,7 @@ test("a removal ends, or the setting that stops it is named", async () => {
     { requiredKeys: [] },
   );
   await fc.assert(
-    fc.asyncProperty(settings, fc.integer({ min: 1, max: 3 }), async (given, store) => {
+    fc.property(settings, fc.integer({ min: 1, max: 3 }), async (given, store) => {
       const model = modelOf(["a", "b", "c", "d"], given);
       is((await blockedRepairs(model.member.context)).length, 0);
       model.member.order({ type: "set_store_state", store, state: "offline" });

@@ -89,7 +89,7 @@ test("the lowest service is the collector itself where no barrier is below it", 
   assert.is(lowestService(points, 0).id, GC_WORKER);
 });
 
-test("no command moves a safe point back, past a live barrier, or the collector's past the other", () => {
+test("no command moves a safe point back, past a live barrier, or the collector's past the other", async () => {
   const target = fc.bigInt({ min: 0n, max: 20n });
   const anyCommand: fc.Arbitrary<SafePointCommand> = fc.oneof(
     fc.record({ type: fc.constant("advance_gc" as const), target }),
@@ -137,7 +137,7 @@ test("no command moves a safe point back, past a live barrier, or the collector'
       ({ points } = result);
     }
   });
-  fc.assert(property, { includeErrorInReport: true });
+  await fc.assert(property);
 });
 
 test.run();

@@ -124,7 +124,7 @@ function leadsOf(size: number, wrong: number, events: Event[]): number[] {
 const anyEvents = fc.array(anyEvent, { minLength: 2, maxLength: 5 });
 const numRuns = 10;
 
-test("with right clocks, timestamps stay within a second of true time ", () => {
+test("with right clocks, timestamps stay within a second of true time ", async () => {
   const property = fc.property(
     fc.constantFrom(1, 3),
 
@@ -134,10 +134,10 @@ test("with right clocks, timestamps stay within a second of true time ", () => {
       assert.ok(errorMs <= 1000, `a timestamp is wrong by ${errorMs} ms`);
     },
   );
-  fc.assert(property, { includeErrorInReport: true, numRuns });
+  await fc.assert(property, { numRuns });
 });
 
-test("with one wrong clock of three, timestamps never gain on true time", () => {
+test("with one wrong clock of three, timestamps never gain on true time", async () => {
   const property = fc.property(fc.constantFrom(1, 2, 3), anyEvents, (wrong, events) => {
     let leastMs = Infinity;
     for (const leadMs of leadsOf(3, wrong, events)) {
@@ -145,7 +145,7 @@ test("with one wrong clock of three, timestamps never gain on true time", () => 
       assert.ok(leadMs - leastMs <= 1050, `a value can end ${leadMs - leastMs} ms early`);
     }
   });
-  fc.assert(property, { includeErrorInReport: true, numRuns });
+  await fc.assert(property, { numRuns });
 });
 
 test.run();

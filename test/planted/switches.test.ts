@@ -98,9 +98,9 @@ test("bugs that cannot act together are refused", () => {
   assert.throws(() => together(declaring("let"), declaring("return")), /do not compile together/);
 });
 
-test("the changes between two texts turn the first into the second", () => {
+test("the changes between two texts turn the first into the second", async () => {
   const text = fc.string({ unit: fc.constantFrom("a", "b", " ", "\n"), size: "medium" });
-  fc.assert(fc.property(text, text, (a, b) => withChanges(a, changesOf(a, b)) === b));
+  await fc.assert(fc.property(text, text, (a, b) => withChanges(a, changesOf(a, b)) === b));
 });
 
 test.run();

@@ -11,7 +11,7 @@ import {
 } from "./descriptors.ts";
 
 const test = suite("protocol/codec");
-const options = { includeErrorInReport: true, numRuns: 8 };
+const options = { numRuns: 8 };
 const anyName = fc.constantFrom(...messageNames);
 
 function decoded(name: string, bytes: Uint8Array): unknown {
@@ -20,9 +20,9 @@ function decoded(name: string, bytes: Uint8Array): unknown {
   return result.value;
 }
 
-test("every message round-trips through its encoding", () => {
+test("every message round-trips through its encoding", async () => {
   for (const name of messageNames) {
-    fc.assert(
+    await fc.assert(
       fc.property(anyMessage(name), (value) => {
         assert.equal(decoded(name, codecOf(name).encode(value)), value);
       }),
@@ -31,9 +31,9 @@ test("every message round-trips through its encoding", () => {
   }
 });
 
-test("protobufjs reads in our bytes what we wrote", () => {
+test("protobufjs reads in our bytes what we wrote", async () => {
   for (const name of messageNames) {
-    fc.assert(
+    await fc.assert(
       fc.property(anyMessage(name), (value) => {
         const bytes = codecOf(name).encode(value);
         assert.equal(decodeByPeer(name, bytes), peerForm(name, value), name);
@@ -43,9 +43,9 @@ test("protobufjs reads in our bytes what we wrote", () => {
   }
 });
 
-test("we read in the bytes of protobufjs what it wrote", () => {
+test("we read in the bytes of protobufjs what it wrote", async () => {
   for (const name of messageNames) {
-    fc.assert(
+    await fc.assert(
       fc.property(anyMessage(name), (value) => {
         assert.equal(decoded(name, encodeByPeer(name, value)), value, name);
       }),
@@ -54,7 +54,7 @@ test("we read in the bytes of protobufjs what it wrote", () => {
   }
 });
 
-test("a message cut off anywhere, or with a byte changed, decodes or is refused but never throws", () => {
+test("a message cut off anywhere, or with a byte changed, decodes or is refused but never throws", async () => {
   const damaged = anyName.chain((name) =>
     fc.record({
       name: fc.constant(name),
@@ -63,7 +63,7 @@ test("a message cut off anywhere, or with a byte changed, decodes or is refused 
       byte: fc.nat(255),
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(damaged, ({ name, value, cut, byte }) => {
       const bytes = codecOf(name).encode(value);
       if (bytes.length === 0) return;
@@ -72,18 +72,18 @@ test("a message cut off anywhere, or with a byte changed, decodes or is refused 
       bytes[at] = byte;
       codecOf(name).decode(bytes);
     }),
-    { includeErrorInReport: true, numRuns: 1000 },
+    { numRuns: 1000 },
   );
 });
 
-test("any bytes at all decode or are refused with a reason that names the message", () => {
+test("any bytes at all decode or are refused with a reason that names the message", async () => {
   const garbage = fc.record({ name: anyName, bytes: fc.uint8Array({ maxLength: 60 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(garbage, ({ name, bytes }) => {
       const result = codecOf(name).decode(bytes);
       if (!result.ok) assert.ok(result.reason.startsWith(`${name}: `));
     }),
-    { includeErrorInReport: true, numRuns: 3000 },
+    { numRuns: 3000 },
   );
 });
 

@@ -99,17 +99,17 @@ function through(tuple: unknown): unknown {
   return decoded.value;
 }
 
-test("every message survives encoding and decoding", () => {
-  fc.assert(
+test("every message survives encoding and decoding", async () => {
+  await fc.assert(
     fc.property(message, (m) => {
       equal(codec.messageFromTuple(through(codec.messageToTuple(m))), m);
     }),
-    { includeErrorInReport: true, numRuns: 500 },
+    { numRuns: 500 },
   );
 });
 
-test("entries, hard states, snapshots and configuration entries survive encoding and decoding", () => {
-  fc.assert(
+test("entries, hard states, snapshots and configuration entries survive encoding and decoding", async () => {
+  await fc.assert(
     fc.property(entry, metadata, term, count, (one, snapshot, someTerm, number) => {
       equal(codec.entryFromTuple(through(codec.entryToTuple(one))), one);
       const hardState = { term: someTerm, vote: PeerId(number), commit: one.index };
@@ -127,26 +127,26 @@ test("entries, hard states, snapshots and configuration entries survive encoding
       const data = codec.encodeConfigurationEntry(whole, wire);
       equal(codec.decodeConfigurationEntry(data, wire), whole);
     }),
-    { includeErrorInReport: true, numRuns: 300 },
+    { numRuns: 300 },
   );
 });
 
-test("arbitrary bytes decode to a message that can be encoded again, or to undefined", () => {
+test("arbitrary bytes decode to a message that can be encoded again, or to undefined", async () => {
   const isHarmless = (value: unknown): void => {
     const m = codec.messageFromTuple(value);
     if (m === undefined) return;
     equal(codec.messageFromTuple(through(codec.messageToTuple(m))), m);
     is(typeof describeMessage(m), "string");
   };
-  fc.assert(fc.property(fc.anything(), isHarmless), { includeErrorInReport: true, numRuns: 500 });
-  fc.assert(
+  await fc.assert(fc.property(fc.anything(), isHarmless), { numRuns: 500 });
+  await fc.assert(
     fc.property(message, fc.nat(), fc.anything(), (m, at, junk) => {
       const tuple = [...codec.messageToTuple(m)];
       tuple[at % tuple.length] = junk;
       isHarmless(tuple);
       isHarmless(tuple.slice(0, -1));
     }),
-    { includeErrorInReport: true, numRuns: 1000 },
+    { numRuns: 1000 },
   );
 });
 

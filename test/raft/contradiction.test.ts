@@ -67,7 +67,7 @@ test("a second leader of a term is reported and not followed", () => {
   equal([follower.state.leader, follower.state.commit], [2, 0]);
 });
 
-test("no well-formed message fails an assertion or changes a committed entry", () => {
+test("no well-formed message fails an assertion or changes a committed entry", async () => {
   const step = fc.record({
     from: fc.integer({ min: 0, max: 4 }),
     message: wrongMessages(4, 6),
@@ -93,7 +93,7 @@ test("no well-formed message fails an assertion or changes a committed entry", (
       }
     },
   );
-  fc.assert(property, { numRuns: 1500, includeErrorInReport: true });
+  await fc.assert(property, { numRuns: 1500 });
 });
 
 test("a rejection that an acknowledgement of the same instant has overtaken shows no loss", () => {

@@ -34,13 +34,13 @@ function same(log: Log, model: Model): void {
   if (model.base > 0) is(logs.termAt(log, LogIndex(model.base - 1)), undefined);
 }
 
-test("after any appends, truncations and compactions, the log and its older versions match an array", () => {
+test("after any appends, truncations and compactions, the log and its older versions match an array", async () => {
   const operation = fc.record({
     kind: fc.constantFrom("append", "append", "truncate", "compact"),
     amount: fc.nat({ max: 150 }),
     term: fc.nat({ max: 1 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.nat({ max: 200 }),
       fc.array(operation, { maxLength: 30 }),
@@ -72,7 +72,7 @@ test("after any appends, truncations and compactions, the log and its older vers
         same(log, model);
       },
     ),
-    { includeErrorInReport: true, numRuns: 200 },
+    { numRuns: 200 },
   );
 });
 
@@ -87,9 +87,9 @@ test("a slice holds as much as fits in its bytes, and at least one entry", () =>
   is(logs.slice(log, LogIndex(1), LogIndex(3), 1).length, 1);
 });
 
-test("agreementBefore matches a search of every index", () => {
+test("agreementBefore matches a search of every index", async () => {
   const terms = fc.array(fc.nat({ max: 3 }), { maxLength: 12 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       terms,
       fc.nat({ max: 14 }),
@@ -108,7 +108,6 @@ test("agreementBefore matches a search of every index", () => {
         is(found, expected);
       },
     ),
-    { includeErrorInReport: true },
   );
 });
 

@@ -36,21 +36,21 @@ const values: fc.Arbitrary<Map<number, number>> = fc
   .array(fc.nat({ max: 9 }), { minLength: 7, maxLength: 7 })
   .map((list) => new Map(list.map((value, at) => [at + 1, value])));
 
-test("quorumValue matches a brute-force count", () => {
-  fc.assert(
+test("quorumValue matches a brute-force count", async () => {
+  await fc.assert(
     fc.property(joint, values, (configuration, map) => {
       is(
         quorumValue(configuration, (voter) => map.get(voter) ?? 0),
         dumbQuorum(configuration, map),
       );
     }),
-    { includeErrorInReport: true, numRuns: 3000 },
+    { numRuns: 3000 },
   );
 });
 
-test("an election is won or lost exactly when the answers still to come cannot change it", () => {
+test("an election is won or lost exactly when the answers still to come cannot change it", async () => {
   const votes = fc.array(fc.constantFrom(true, false, undefined), { minLength: 7, maxLength: 7 });
-  fc.assert(
+  await fc.assert(
     fc.property(joint, votes, (configuration, answers) => {
       const cast: Vote[] = answers.flatMap((granted, at) =>
         granted === undefined ? [] : [{ voter: PeerId(at + 1), granted }],
@@ -63,7 +63,7 @@ test("an election is won or lost exactly when the answers still to come cannot c
       const expected = count(false) === 1 ? "won" : count(true) === 0 ? "lost" : "pending";
       is(tally(configuration, cast), expected);
     }),
-    { includeErrorInReport: true, numRuns: 3000 },
+    { numRuns: 3000 },
   );
 });
 
@@ -83,8 +83,8 @@ function quorums({ voters, outgoing }: Configuration): PeerId[][] {
   return sets.filter((set) => has(set, voters) && has(set, outgoing));
 }
 
-test("thesis 4.1 and 4.3: every quorum of a configuration meets every quorum of the next one", () => {
-  fc.assert(
+test("thesis 4.1 and 4.3: every quorum of a configuration meets every quorum of the next one", async () => {
+  await fc.assert(
     fc.property(
       peers(4, 1),
       fc.array(change, { minLength: 1, maxLength: 3 }),
@@ -113,7 +113,7 @@ test("thesis 4.1 and 4.3: every quorum of a configuration meets every quorum of 
         equal([...end.outgoing, ...end.learnersNext], []);
       },
     ),
-    { includeErrorInReport: true, numRuns: 300 },
+    { numRuns: 300 },
   );
 });
 

@@ -52,13 +52,12 @@ const anyCommand: fc.Arbitrary<RawCommand> = fc.oneof(
   ),
 );
 
-test("commands survive their bytes, in their order", () => {
-  fc.assert(
+test("commands survive their bytes, in their order", async () => {
+  await fc.assert(
     fc.property(fc.array(anyCommand, { maxLength: 30 }), (commands) => {
       const entry = entryOf(commands);
       assert.equal(logged(entry), entry);
     }),
-    { includeErrorInReport: true },
   );
 });
 

@@ -292,7 +292,7 @@ test("only keys of the region pass, and an end may be the region's own", () => {
   assert.is(strayKey({ method: "RawScan", request: scan }, bounds), undefined);
 });
 
-test("any writes leave what a map would hold", () => {
+test("any writes leave what a map would hold", async () => {
   const key = fc.constantFrom("a", "b", "c", "d", "e");
   const value = fc.constantFrom("1", "2", "3");
   const step = fc.oneof(
@@ -300,7 +300,7 @@ test("any writes leave what a map would hold", () => {
     fc.record({ type: fc.constant("swap" as const), key, value, expected: value }),
     fc.record({ type: fc.constant("wait" as const), seconds: fc.nat({ max: 2 }) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const data = new Data(true);
       const model = new Map<string, { value: string; until: number }>();
@@ -329,7 +329,6 @@ test("any writes leave what a map would hold", () => {
         for (const name of ["a", "b", "c", "d", "e"]) assert.is(data.get(name), seen(name));
       }
     }),
-    { includeErrorInReport: true },
   );
 });
 

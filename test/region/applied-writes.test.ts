@@ -23,7 +23,7 @@ import { Cluster } from "../store/harness.ts";
 
 const test = suite("region: applied writes");
 
-test("a merged and reloaded record never gives a wrong answer, whatever the clocks say", () => {
+test("a merged and reloaded record never gives a wrong answer, whatever the clocks say", async () => {
   const seconds = fc.integer({ min: 1, max: 4 * PERIOD_SECONDS });
   const write = fc.record({
     sent: seconds,
@@ -44,7 +44,7 @@ test("a merged and reloaded record never gives a wrong answer, whatever the cloc
         assert.is(fate, region === undefined ? "not_applied" : "applied");
     }
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
 test("a full record forgets its oldest writes, and a later write removes the rest", () => {

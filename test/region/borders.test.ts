@@ -18,8 +18,8 @@ const anyKey = fc
   })
   .map((letters) => letters.join("") as Key);
 
-test("the outer borders of a split at any key are decodable, and a second split adds none", () => {
-  fc.assert(
+test("the outer borders of a split at any key are decodable, and a second split adds none", async () => {
+  await fc.assert(
     fc.property(anyKey, (key) => {
       const borders = bordersFor(key);
       assert.ok(isDecodable(borders[0]!) && isDecodable(borders.at(-1)!));
@@ -31,8 +31,8 @@ test("the outer borders of a split at any key are decodable, and a second split 
   );
 });
 
-test("no border separates the versions of a key", () => {
-  fc.assert(
+test("no border separates the versions of a key", async () => {
+  await fc.assert(
     fc.property(anyKey, (key) => {
       const encoded = encodeMemcomparable(key);
       assert.equal(bordersFor(encoded), [encoded]);
@@ -42,8 +42,8 @@ test("no border separates the versions of a key", () => {
   );
 });
 
-test("no prefix of a transaction's stored key becomes a raw border", () => {
-  fc.assert(
+test("no prefix of a transaction's stored key becomes a raw border", async () => {
+  await fc.assert(
     fc.property(anyKey, (key) => {
       const stored = encodeMemcomparable(key) + descendingSuffix(7n);
       for (let length = 1; length <= stored.length; length++)

@@ -7,7 +7,7 @@ const test = suite("runtime/buffer-gc");
 
 const SLACK = 10;
 
-test("young collections bound the garbage, and each follows a growth by the slack", () => {
+test("young collections bound the garbage, and each follows a growth by the slack", async () => {
   const anySteps = fc.array(fc.record({ kept: fc.nat(8), dropped: fc.nat(8) }), { size: "medium" });
   const isBounded = fc.property(anySteps, (steps) => {
     let [live, garbage, allocated, collections] = [100, 0, 0, 0];
@@ -30,7 +30,7 @@ test("young collections bound the garbage, and each follows a growth by the slac
     }
     assert.ok(collections <= allocated / SLACK);
   });
-  fc.assert(isBounded, { includeErrorInReport: true });
+  await fc.assert(isBounded);
 });
 
 test("checks become rare while buffers are steady, and frequent as soon as they change", () => {

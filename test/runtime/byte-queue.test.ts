@@ -5,8 +5,8 @@ import { suite } from "../harness.ts";
 
 const test = suite("runtime/byte queue");
 
-test("what is taken keeps its order, and stays as it is while the queue is used again", () => {
-  fc.assert(
+test("what is taken keeps its order, and stays as it is while the queue is used again", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.array(fc.nat(40))), (turns) => {
       const queue = new ByteQueue(16);
       let count = 0;

@@ -37,13 +37,13 @@ function withFakeTime(body: (time: { advance(): void; nowMs: number; started: nu
   }
 }
 
-test("each timer fires once, at its time, unless it was cleared before", () => {
+test("each timer fires once, at its time, unless it was cleared before", async () => {
   const call = fc.record({
     startMs: fc.nat(200),
     timeoutMs: fc.integer({ min: 1, max: 300 }),
     takesMs: fc.nat(400),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(call), (calls) =>
       withFakeTime((time) => {
         const timers = new CallTimers();

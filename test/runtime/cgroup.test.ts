@@ -11,7 +11,7 @@ function limitWith(group: string, mount: string, files: Record<string, unknown>)
   return cgroupMemoryBytes((path) => texts.get(path));
 }
 
-test("version 2 has the least limit of the group and its ancestors", () => {
+test("version 2 has the least limit of the group and its ancestors", async () => {
   const limit = fc.option(fc.integer({ min: 1 }), { freq: 2 });
   const levels = fc.array(fc.tuple(limit, limit), { minLength: 1, maxLength: 5 });
   const isLeast = fc.property(levels, (limits) => {
@@ -27,7 +27,7 @@ test("version 2 has the least limit of the group and its ancestors", () => {
       numbers.toSorted((a, b) => a - b)[0],
     );
   });
-  fc.assert(isLeast);
+  await fc.assert(isLeast);
 });
 
 test("version 1 ignores the soft limit, and counts ancestors outside the mount", () => {

@@ -27,7 +27,7 @@ const anyBytes = fc.oneof(
   anyText.map((text) => new TextEncoder().encode(text)),
 );
 
-test("all bytes round-trip in every encoding, without control characters", () => {
+test("all bytes round-trip in every encoding, without control characters", async () => {
   const property = fc.property(anyBytes, (bytes) => {
     for (const encoding of ["escaped", "hex", "base64"] as const) {
       const text = formatBytes(bytes, encoding);
@@ -35,18 +35,18 @@ test("all bytes round-trip in every encoding, without control characters", () =>
       assert.equal(parseBytes(text, encoding, "it"), bytes);
     }
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
   assert.is(formatBytes(Buffer.from("né 東\n\\")), "né 東\\x0a\\\\");
   assert.equal([...parseBytes("t\\200\\xFf", "escaped", "it")], [116, 128, 255]);
 });
 
-test("JSON keeps text and 64-bit numbers exact, without control characters", () => {
+test("JSON keeps text and 64-bit numbers exact, without control characters", async () => {
   const property = fc.property(anyText, (text) => {
     const line = printableJson([text, 2n ** 64n - 1n]);
     assert.not.match(line, /\p{C}/u);
     assert.equal(JSON.parse(line), [text, "18446744073709551615"]);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test("malformed bytes are refused by name", () => {

@@ -18,8 +18,8 @@ const EVENT = fc.record({
   uptimeLeapMs: fc.oneof(fc.constant(0), PAUSE),
 });
 
-test("a pause that either clock shows is reported, and neither a wait nor a step back is", () => {
-  fc.assert(
+test("a pause that either clock shows is reported, and neither a wait nor a step back is", async () => {
+  await fc.assert(
     fc.property(fc.array(EVENT), (events) => {
       let [nowMs, wallLeadMs, uptimeLeadMs, waitMs] = [0, 1.7e12, 5000, 0];
       const read = clockReader({

@@ -66,7 +66,7 @@ test("a day that does not exist, and a time without a zone, become no date", () 
   assert.throws(() => json.valueFromJson({ $date: "soon" }), /no valid content of \$date/);
 });
 
-test("any value without a schema comes back equal, also one that looks like a tag", () => {
+test("any value without a schema comes back equal, also one that looks like a tag", async () => {
   const json = jsonOf(codecs.msgpack());
   const anything = fc.anything({
     key: fc.constantFrom("a", "b", "$date", "$object", "$x", "__proto__"),
@@ -77,7 +77,7 @@ test("any value without a schema comes back equal, also one that looks like a ta
     withSet: true,
     maxKeys: 3,
   });
-  fc.assert(fc.property(anything, (value) => void roundTrip(json, value)));
+  await fc.assert(fc.property(anything, (value) => void roundTrip(json, value)));
 });
 
 test("an instance that its JSON would not give back is refused", () => {

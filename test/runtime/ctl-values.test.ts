@@ -58,12 +58,12 @@ test("the format is never guessed, and no integer is rounded", () => {
   assert.match(textOf(Buffer.from("[".repeat(1e5) + "]".repeat(1e5)), "json"), /^\(not json\) /);
 });
 
-test("any bytes give one printable line", () => {
+test("any bytes give one printable line", async () => {
   const property = fc.property(fc.uint8Array(), fc.constantFrom(...FORMATS), (bytes, decode) => {
     const text = textOf(bytes, decode);
     assert.is(printable(text), text);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test.run();

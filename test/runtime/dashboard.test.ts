@@ -149,11 +149,11 @@ test("a hot region among 10,000 keeps its rate, and unlisted load is spread", as
   assert.is(sum(sizes.columns[0]!.values), 10_000 * 100 * 2 ** 20);
 });
 
-test("splits and merges keep the total of an old sample", () => {
+test("splits and merges keep the total of an old sample", async () => {
   const anyAxis = fc.subarray(["a", "b", "c", "d", "e", "f"]).map((keys) => axisOf(["", ...keys]));
   const reads = (old: Axis, now: Axis): number[] =>
     project(sampleOf(0, old, 420), now, [...now.ids, now.ids.length]).map(([value]) => value!);
-  fc.assert(
+  await fc.assert(
     fc.property(
       anyAxis,
       anyAxis,
@@ -317,7 +317,7 @@ test("data does not count as served if its stores reach PD, but elect no leader"
   );
 });
 
-test("rows within a region follow the prefixes of its keys, and are bounded", () => {
+test("rows within a region follow the prefixes of its keys, and are bounded", async () => {
   const digits = Array.from({ length: 1000 }, (_, i) => Key(`order/${1000 + i}`));
   const tens = Array.from({ length: 9 }, (_, i) => `order/1${i + 1}`);
   assert.equal(bordersAmong(digits, 48), tens);
@@ -325,7 +325,7 @@ test("rows within a region follow the prefixes of its keys, and are bounded", ()
   const anyKeys = fc.uniqueArray(
     fc.string({ unit: fc.constantFrom("\0", "a", "b", "\xff"), size: "+1" }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(anyKeys, fc.boolean(), fc.nat(48), (texts, isRaw, most) => {
       const keys = texts
         .map(Key)

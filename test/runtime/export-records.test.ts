@@ -47,8 +47,8 @@ async function read(file: string | Buffer): Promise<string[]> {
   return batches;
 }
 
-test("every printed key can be passed back", () => {
-  fc.assert(
+test("every printed key can be passed back", async () => {
+  await fc.assert(
     fc.property(anyKey, (key) => parseKey(printable(formatKey(key, TUPLE)), TUPLE, "it") === key),
     { numRuns: 1000 },
   );
@@ -67,8 +67,8 @@ test("every printed key can be passed back", () => {
     assert.throws(() => parseKey(text, TUPLE, "--end"), /^--end is not a tuple/, text);
 });
 
-test("every pair keeps its bytes, also through another JSON tool", () => {
-  fc.assert(
+test("every pair keeps its bytes, also through another JSON tool", async () => {
+  await fc.assert(
     fc.property(anyKey, anyBytes, fc.constantFrom(0, 2e12), (key, value, expiresAtMs) => {
       const back = parseRecord(
         JSON.stringify(JSON.parse(formatRecord({ key, value, expiresAtMs }))),
@@ -136,8 +136,8 @@ test("only a raw key may expire after the greatest timestamp", () => {
   assert.throws(() => parseRecord(line), /Unix milliseconds/);
 });
 
-test("the first line that gives a key another value is found, also among spooled lines", () => {
-  fc.assert(
+test("the first line that gives a key another value is found, also among spooled lines", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(9), fc.nat(1))), (lines) => {
       const spool = new Spool();
       const finder = new RepeatFinder(spool, 3);

@@ -61,27 +61,25 @@ test("RFC 7541 C.6: responses with a table of 256 bytes, whose entries are evict
   assert.is(responses.decode(bytes("c2")).ok, false);
 });
 
-test("what is encoded is decoded, and leaves no trace in the table", () => {
+test("what is encoded is decoded, and leaves no trace in the table", async () => {
   const name = fc.stringMatching(/^[a-z][a-z0-9-]{0,20}$/);
   const value = fc.stringMatching(/^[\x20-\x7e]{0,300}$/);
   const same = decoder();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.dictionary(name, value, { maxKeys: 10 }), (fields: Headers) => {
       const decoded = same.decode(encodeHeaders(fields));
       assert.equal(fieldsOf(decoded), Object.entries(fields));
       assert.is(same.decode(Buffer.from([0xbe])).ok, false);
     }),
-    { includeErrorInReport: true },
   );
 });
 
-test("no bytes make the decoder throw", () => {
-  fc.assert(
+test("no bytes make the decoder throw", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 60 }), { maxLength: 5 }), (blocks) => {
       const any = decoder();
       for (const block of blocks) any.decode(Buffer.from(block));
     }),
-    { includeErrorInReport: true },
   );
 });
 
@@ -122,10 +120,10 @@ test("a name that comes twice has both values", () => {
   assert.equal(fieldsOf(decoder().decode(twice)), [["key", "one, two"]]);
 });
 
-test("a list decodes the same whatever lists came before", () => {
+test("a list decodes the same whatever lists came before", async () => {
   const name = fc.constantFrom(":path", "te", "constructor", "__proto__", "Capital");
   const list = fc.array(fc.tuple(name, fc.constantFrom("", "a", "b")), { maxLength: 2 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(list, { minLength: 20 }), (lists) => {
       const blocks = lists.map((fields) =>
         Buffer.concat(fields.map((field) => encodeHeaders(Object.fromEntries([field])))),

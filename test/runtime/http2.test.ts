@@ -250,7 +250,7 @@ test("no bytes behind the preface harm the server", async () => {
       )
       .map(([type, flags, stream, payload]) => frames.frameOf(type, flags, stream, payload));
     await fc.assert(
-      fc.asyncProperty(fc.array(anyFrame, { maxLength: 20 }), async (chunks) => {
+      fc.property(fc.array(anyFrame, { maxLength: 20 }), async (chunks) => {
         const hostile = new RawConnection(server.address);
         hostile.open(...chunks);
         const sane = new RawConnection(server.address);
@@ -259,7 +259,7 @@ test("no bytes behind the preface harm the server", async () => {
         hostile.close();
         sane.close();
       }),
-      { includeErrorInReport: true, numRuns: 100 },
+      { numRuns: 100 },
     );
   } finally {
     await server.close();

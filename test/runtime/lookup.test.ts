@@ -1,7 +1,7 @@
 /** Slow and failed DNS lookups. `dns.lookup` is replaced, and answers when the test says so. */
 import dns from "node:dns";
 import { once } from "node:events";
-import { createServer as createHttp2Server } from "node:http2";
+import { createServer as createHttp2Server, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer, isIP, type Socket } from "node:net";
 import { mock } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -75,7 +75,7 @@ async function failureOf(client: GrpcClient, timeoutMs: number): Promise<string>
 test(
   "a gRPC connection outlasts a lookup of 8 s, which the calls that time out name",
   withResolver(async () => {
-    const server = createHttp2Server().on("stream", (stream) => {
+    const server = createHttp2Server().on("stream", (stream: ServerHttp2Stream) => {
       stream.respond({ ":status": 200, "grpc-status": UNIMPLEMENTED }, { endStream: true });
     });
     await once(server.listen(0, "127.0.0.1"), "listening");

@@ -90,7 +90,7 @@ test("members that move or swap their addresses find each other with either flag
       }
     }
   };
-  await fc.assert(fc.asyncProperty(anyPorts, fc.boolean(), holds));
+  await fc.assert(fc.property(anyPorts, fc.boolean(), holds));
 });
 
 test("members at their recorded addresses search for nothing, despite an outdated flag", async () => {

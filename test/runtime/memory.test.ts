@@ -34,15 +34,15 @@ test("limit, cache and memtable follow the machine", () => {
 
 const anyMib = (min: number, max: number): fc.Arbitrary<number> => fc.integer({ min, max });
 
-test("the default limit leaves room for the overhead of every store", () => {
+test("the default limit leaves room for the overhead of every store", async () => {
   const fits = fc.property(anyMib(256, 2048), fc.integer({ min: 1, max: 16 }), (each, stores) => {
     const machine = stores * each * MIB;
     assert.ok(memoryShares({}, USUAL, machine, stores).limit + stores * OVERHEAD_BYTES <= machine);
   });
-  fc.assert(fits, { includeErrorInReport: true });
+  await fc.assert(fits);
 });
 
-test("the default limit holds any cache and memtables that fit 3/4 of the machine", () => {
+test("the default limit holds any cache and memtables that fit 3/4 of the machine", async () => {
   const anyStores = fc.integer({ min: 1, max: 16 });
   const anySize = (max: number) => fc.option(anyMib(1, max), { nil: undefined });
   const sizes = [anyMib(128, 1024), anyStores, anySize(400), anySize(64)] as const;
@@ -60,12 +60,12 @@ test("the default limit holds any cache and memtables that fit 3/4 of the machin
     );
     assert.ok(store.cache + 5 * store.memtable <= store.limit);
   });
-  fc.assert(holds, { numRuns: 1000, includeErrorInReport: true });
+  await fc.assert(holds, { numRuns: 1000 });
   const small = { "storage.block-cache.capacity": 64 * MIB };
   assert.is(memoryShares(small, USUAL, 512 * MIB).limit, 320 * MIB);
 });
 
-test("the shares, the young generation and the garbage fit the limit", () => {
+test("the shares, the young generation and the garbage fit the limit", async () => {
   const fits = fc.property(fc.oneof(anyMib(256, 1024), anyMib(256, 65_536)), (mib) => {
     const { limit, cache, memtable, bulk } = memoryShares(
       { "memory-usage-limit": mib * MIB },
@@ -75,7 +75,7 @@ test("the shares, the young generation and the garbage fit the limit", () => {
     const used = cache + 5 * memtable + bulk;
     assert.ok(young + used * (1 + countedGrowthPercent(limit, used) / 100) <= limit);
   });
-  fc.assert(fits, { numRuns: 1000, includeErrorInReport: true });
+  await fc.assert(fits, { numRuns: 1000 });
 });
 
 test("a heap that a flag fixes bounds the default limit", () => {
@@ -102,20 +102,19 @@ test("a limit that a fixed heap cannot hold is a cause to warn", () => {
   assert.is(heapShortage({ "memory-usage-limit": 16 * GIB }, FIXED)?.["heap_limit"], 4 * GIB);
 });
 
-test("a small heap may grow by more than short-lived buffers, and a large one by half", () => {
+test("a small heap may grow by more than short-lived buffers, and a large one by half", async () => {
   const isBounded = fc.property(anyMib(256, 65_536), anyMib(16, 4096), (limit, heap) => {
     const growth = (heap * heapGrowthPercent(limit * MIB, heap * MIB)) / 100;
     assert.ok(growth >= 40, `${growth} MiB`);
     const share = limit >= 1536 ? limit / 16 : limit / 5;
     assert.ok(growth <= Math.max(1.2 * share, heap / 2), `${growth} MiB`);
   });
-  fc.assert(isBounded, {
+  await fc.assert(isBounded, {
     numRuns: 1000,
     examples: [
       [300, 35],
       [3072, 400],
     ],
-    includeErrorInReport: true,
   });
 });
 

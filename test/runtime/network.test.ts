@@ -258,8 +258,8 @@ test("messages beyond the bound of a queue are dropped and reported once", async
   a.close();
 });
 
-test("frames are cut alike however the bytes are split", () => {
-  fc.assert(
+test("frames are cut alike however the bytes are split", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 12 }),
       fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 20 }),
@@ -289,7 +289,6 @@ test("frames are cut alike however the bytes are split", () => {
         );
       },
     ),
-    { includeErrorInReport: true },
   );
 });
 

@@ -6,14 +6,14 @@ import { suite } from "../harness.ts";
 
 const test = suite("text for terminals");
 
-test("a log line has no control character, and its quoted text can be parsed", () => {
+test("a log line has no control character, and its quoted text can be parsed", async () => {
   const control = fc.constantFrom("\x1b", "\x7f", "\u009b", "\u202e", "\u2028", "\u{e0041}");
   const isEscaped = fc.property(fc.string({ unit: "binary" }), control, (text, last) => {
     const line = formatLine(new Date(0), "info", "m", { key: text + last }).slice(0, -2);
     assert.not.match(line, /[\p{C}\p{Zl}]/u);
     assert.is(JSON.parse(line.slice(line.indexOf('"'))), text + last);
   });
-  fc.assert(isEscaped);
+  await fc.assert(isEscaped);
 });
 
 test("lines keep their breaks and tabs, and no other control character", () => {

@@ -5,9 +5,9 @@ import { suite } from "../harness.ts";
 
 const test = suite("runtime/recent map");
 
-test("it agrees with a Map, also for entries that outlast the ring and for ids above 2^32", () => {
+test("it agrees with a Map, also for entries that outlast the ring and for ids above 2^32", async () => {
   const step = fc.record({ adds: fc.boolean(), distance: fc.integer({ min: 1, max: 9 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(0, 2 ** 32 - 9, 2 ** 50), fc.array(step), (first, steps) => {
       const map = new RecentMap<object>(4);
       const model = new Map<number, object>();

@@ -39,8 +39,8 @@ function lend(whole: Buffer, lengths: readonly number[], take: (chunk: Buffer) =
 const areSame = (a: readonly Uint8Array[], b: readonly Uint8Array[]): boolean =>
   a.length === b.length && a.every((bytes, i) => Buffer.compare(bytes, b[i]!) === 0);
 
-test("a peer's frames outlast their chunks, and keep no larger buffer in memory", () => {
-  fc.assert(
+test("a peer's frames outlast their chunks, and keep no larger buffer in memory", async () => {
+  await fc.assert(
     fc.property(bodies, cuts, (sent, lengths) => {
       const splitter = new FrameSplitter(MAX_BYTES);
       const seen: Uint8Array[] = [];
@@ -52,8 +52,8 @@ test("a peer's frames outlast their chunks, and keep no larger buffer in memory"
   );
 });
 
-test("gRPC messages outlast their chunks", () => {
-  fc.assert(
+test("gRPC messages outlast their chunks", async () => {
+  await fc.assert(
     fc.property(bodies, cuts, fc.boolean(), (sent, lengths, borrows) => {
       const reader = new MessageReader(MAX_BYTES, borrows);
       const seen: Uint8Array[] = [];
@@ -85,9 +85,9 @@ test("a header block outlasts its frames", () => {
   assert.is(block?.decoded.ok && block.decoded.headers["name"], "value");
 });
 
-test("a message in buffers has the same bytes, and no copy of its large fields", () => {
+test("a message in buffers has the same bytes, and no copy of its large fields", async () => {
   const writer = new FrameWriter();
-  fc.assert(
+  await fc.assert(
     fc.property(bodies, fc.nat(1), (buffers, puts) => {
       const file = DataFile.make({ buffers, puts });
       const framed = writer.viewOrBuffers(DataFile, file);
@@ -101,8 +101,8 @@ test("a message in buffers has the same bytes, and no copy of its large fields",
   assert.not(Array.isArray(writer.viewOrBuffers(DataFile, slice)));
 });
 
-test("a frame of the log has nothing of the one before it", () => {
-  fc.assert(
+test("a frame of the log has nothing of the one before it", async () => {
+  await fc.assert(
     fc.property(bodies, (payloads) => {
       const bufferOf = reusedBuffer();
       for (const payload of payloads) {

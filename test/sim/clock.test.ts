@@ -13,13 +13,13 @@ import { suite } from "../harness.ts";
 
 const test = suite("sim/clock");
 
-test("no step, freeze or change of rate moves the monotonic clock back or makes it jump", () => {
+test("no step, freeze or change of rate moves the monotonic clock back or makes it jump", async () => {
   const change = fc.record({
     after: fc.nat(5_000_000),
     type: fc.constantFrom("drift", "step", "freeze", "thaw", "leap"),
     amount: fc.integer({ min: -50_000, max: 50_000 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change), (changes) => {
       const clock = clockOf(123_456_789, 10_000, -5_000_000);
       let time = 0;
@@ -38,7 +38,6 @@ test("no step, freeze or change of rate moves the monotonic clock back or makes 
         shown = now;
       }
     }),
-    { includeErrorInReport: true },
   );
 });
 

@@ -61,9 +61,9 @@ const SENT = fc.array(
   { maxLength: 60 },
 );
 
-test("messages on other lanes do not change a message's delivery", () => {
+test("messages on other lanes do not change a message's delivery", async () => {
   const profile = NETWORKS[3] as (typeof NETWORKS)[number];
-  fc.assert(
+  await fc.assert(
     fc.property(SENT, fc.nat(1000), (sent, seed) => {
       const deliveriesOf = (
         left: (one: (typeof sent)[number]) => boolean,
@@ -90,7 +90,7 @@ test("messages on other lanes do not change a message's delivery", () => {
       for (const [lane, deliveries] of deliveriesOf((one) => !isOut(one)))
         assert.equal(deliveries, all.get(lane));
     }),
-    { numRuns: 200, includeErrorInReport: true },
+    { numRuns: 200 },
   );
 });
 

@@ -12,8 +12,8 @@ import { suite } from "../harness.ts";
 
 const test = suite("sim/event-queue");
 
-test("events come out by time, and in the order of scheduling within one time", () => {
-  fc.assert(
+test("events come out by time, and in the order of scheduling within one time", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.option(fc.nat(20), { nil: undefined, freq: 3 })), (script) => {
       const queue = emptyQueue<string>();
       const due: Due<string> = { time: 0, sequence: 0, event: "" };
@@ -35,7 +35,7 @@ test("events come out by time, and in the order of scheduling within one time", 
       assert.is(queueSize(queue), 0);
       assert.is(nextTime(queue), Infinity);
     }),
-    { numRuns: 500, includeErrorInReport: true },
+    { numRuns: 500 },
   );
 });
 

@@ -130,26 +130,26 @@ const histories: fc.Arbitrary<Operation[]> = fc
     }),
   );
 
-test("the search agrees with trying every order", () => {
+test("the search agrees with trying every order", async () => {
   const counts = { linearizable: 0, violated: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(histories, (history) => {
       const expected = bruteForce(history) ? "linearizable" : "violated";
       counts[expected] += 1;
       assert.is(checkKey(history).type, expected);
     }),
-    { numRuns: 3000, includeErrorInReport: true },
+    { numRuns: 3000 },
   );
   assert.ok(counts.linearizable > 100 && counts.violated > 100, "both verdicts were tried");
 });
 
-test("the core of a violation is itself a violation", () => {
-  fc.assert(
+test("the core of a violation is itself a violation", async () => {
+  await fc.assert(
     fc.property(histories, (history) => {
       const result = checkKey(history);
       if (result.type === "violated") assert.not(bruteForce(result.core));
     }),
-    { numRuns: 2000, includeErrorInReport: true },
+    { numRuns: 2000 },
   );
 });
 

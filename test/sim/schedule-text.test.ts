@@ -32,7 +32,7 @@ test("the binary schedule of each release becomes text without loss", () => {
     assertRoundTrip(scheduleIn(readFileSync(new URL(name, folder))));
 });
 
-test("any names, values and times are read as they were written", () => {
+test("any names, values and times are read as they were written", async () => {
   const special = fc.constantFrom(
     "fault",
     "named",
@@ -83,7 +83,7 @@ test("any names, values and times are read as they were written", () => {
     failedUs: time,
     schedule,
   });
-  fc.assert(fc.property(file, assertRoundTrip), { includeErrorInReport: true });
+  await fc.assert(fc.property(file, assertRoundTrip));
 });
 
 test("line ends, byte order marks, UTF-16 and spacing do not change the meaning", () => {
@@ -139,7 +139,7 @@ test("a wrong edit is refused with the file, the line and the remedy", async () 
   }
 });
 
-test("after any edit, a file either is refused at a line or can be written again", () => {
+test("after any edit, a file either is refused at a line or can be written again", async () => {
   const place = fc.integer({ min: "rutile schedule".length, max: EXAMPLE.length });
   const property = fc.property(place, fc.nat(9), fc.string(), (at, removed, added) => {
     const read = decodeSchedule(
@@ -148,7 +148,7 @@ test("after any edit, a file either is refused at a line or can be written again
     if (read.ok) assertRoundTrip(read.file);
     else assert.ok(read.line, read.reason);
   });
-  fc.assert(property, { numRuns: 1000, includeErrorInReport: true });
+  await fc.assert(property, { numRuns: 1000 });
 });
 
 test("the manual's example runs whole, without a warning", async () => {

@@ -210,8 +210,8 @@ const anyArrivals = fc
 
 const anyMoment = fc.record({ node: fc.nat(NODES - 1), timeUs: fc.nat(16) });
 
-test("the past of moments is what reaches one of them, message by message", () => {
-  fc.assert(
+test("the past of moments is what reaches one of them, message by message", async () => {
+  await fc.assert(
     fc.property(anyArrivals, fc.array(anyMoment, { maxLength: 3 }), (arrivals, moments) => {
       const cutUs = coneOf(NODES, arrivals, moments);
       for (let node = 0; node < NODES; node++) {
@@ -224,7 +224,7 @@ test("the past of moments is what reaches one of them, message by message", () =
         }
       }
     }),
-    { includeErrorInReport: true, numRuns: 300 },
+    { numRuns: 300 },
   );
 });
 

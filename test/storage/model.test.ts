@@ -210,10 +210,10 @@ class Program {
   }
 }
 
-test("any crash keeps everything acknowledged, plus at most whole newer tickets", () => {
+test("any crash keeps everything acknowledged, plus at most whole newer tickets", async () => {
   let crashes = 0;
   let removed = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer(),
       fc.array(anyAction, { minLength: 30, maxLength: 150, size: "max" }),
@@ -225,7 +225,7 @@ test("any crash keeps everything acknowledged, plus at most whole newer tickets"
         removed += program.rig.state.log.oldest - 1;
       },
     ),
-    { includeErrorInReport: true, numRuns: 800 },
+    { numRuns: 800 },
   );
   // Coverage: the programs must crash often, and fill and delete segments.
   assert.ok(crashes > 1000, `${crashes} crashes`);

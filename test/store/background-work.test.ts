@@ -155,7 +155,7 @@ test("an expired value does not wait", () => {
   assert.is(store.collect(), 1);
 });
 
-test("garbage that waits keeps the bound on space, with any sizes of values and on a slow disk", () => {
+test("garbage that waits keeps the bound on space, with any sizes of values and on a slow disk", async () => {
   const change = fc.record({
     every: fc.constantFrom(1, 2, 5, 100),
     bytes: fc.constantFrom(undefined, 150, 400),
@@ -189,14 +189,13 @@ test("garbage that waits keeps the bound on space, with any sizes of values and 
     },
   );
   const fewLarge = [{ every: 100, bytes: undefined }] as const;
-  fc.assert(property, {
+  await fc.assert(property, {
     numRuns: 3,
     endOnFailure: true,
     examples: [
       [60_000, [...fewLarge], true],
       [4000, [{ every: 5, bytes: undefined }], true],
     ],
-    includeErrorInReport: true,
   });
 });
 
@@ -223,7 +222,7 @@ test("small flushes and idleness do not rewrite a sorted load", () => {
   assert.ok(merged < fileBytes(store.node, "table") / 5, `${merged} bytes merged`);
 });
 
-test("the commit of many flushed locks leaves scans few tombstones, and keeps all other locks", () => {
+test("the commit of many flushed locks leaves scans few tombstones, and keeps all other locks", async () => {
   const all = keys(1000);
   const batches = [0, 1, 2, 3, 4];
   const property = fc.property(
@@ -259,13 +258,12 @@ test("the commit of many flushed locks leaves scans few tombstones, and keeps al
       check();
     },
   );
-  fc.assert(property, {
+  await fc.assert(property, {
     numRuns: 5,
     examples: [
       [[], batches, 0],
       [[199, 450], batches, 2],
     ],
-    includeErrorInReport: true,
   });
 });
 

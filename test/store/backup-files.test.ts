@@ -135,10 +135,10 @@ const STEP = fc.record({
   length: fc.constantFrom(0, 20, 255, 256),
 });
 
-test("a base and the changes that a store lists since then give its snapshot", () => {
+test("a base and the changes that a store lists since then give its snapshot", async () => {
   const sizes = fc.constantFrom(1, 300, 1 << 20);
   let listed = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(STEP, { minLength: 15, maxLength: 30 }),
       sizes,
@@ -183,9 +183,9 @@ test("a base and the changes that a store lists since then give its snapshot", (
   assert.ok(listed > 0);
 });
 
-test("each long value is that of its version, also if others lie between them", () => {
+test("each long value is that of its version, also if others lie between them", async () => {
   const writes = fc.array(fc.constantFrom(...keys(25)), { minLength: 60, maxLength: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(writes, fc.integer({ min: 30, max: 60 }), (written, count) => {
       const store = new Store();
       for (const [i, key] of written.entries()) store.write(key, i + 1, 3000 + i);
@@ -199,11 +199,11 @@ test("each long value is that of its version, also if others lie between them", 
   );
 });
 
-test("on a slow disk the files have the same entries, and no slice is made twice", () => {
+test("on a slow disk the files have the same entries, and no slice is made twice", async () => {
   const all = keys(600);
   const batch = fc.tuple(fc.subarray(all, { minLength: 100 }), fc.constantFrom(20, 300));
   const maxBytes = fc.constantFrom(5000, 1 << 20);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(batch, { minLength: 4, maxLength: 4 }), maxBytes, (batches, most) => {
       const store = new Store();
       for (const [i, [some, length]] of batches.entries())
@@ -304,7 +304,7 @@ test("a key whose old value GC has removed still gets its delete, and a new key 
   assert.equal([...store.files(at(6), at(2), 100)!], [[old, undefined]]);
 });
 
-test("among keys that came and went, each call ends after bounded work", () => {
+test("among keys that came and went, each call ends after bounded work", async () => {
   const [all, sliceWork] = [keys(400), 100];
   const some = fc.subarray(all, { minLength: 1, maxLength: 8 });
   const check = (old: Key[], kept: Key[], isSlow: boolean): void => {
@@ -328,7 +328,7 @@ test("among keys that came and went, each call ends after bounded work", () => {
       assert.ok(store.filesMade >= least, `${store.filesMade} files`);
     }
   };
-  fc.assert(fc.property(some, some, fc.boolean(), check), { numRuns: 3 });
+  await fc.assert(fc.property(some, some, fc.boolean(), check), { numRuns: 3 });
 });
 
 test("a region lists no changes without the base's mark, or after a commit below the base", () => {

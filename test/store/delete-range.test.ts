@@ -50,7 +50,7 @@ test("a repeated call continues after the parts that are done", () => {
   assert.equal(cluster.pairs(), []);
 });
 
-test("a repeated call also deletes what was written since", () => {
+test("a repeated call also deletes what was written since", async () => {
   const index = fc.nat(LONG_KEYS.length - 1);
   const rounds = fc.array(fc.tuple(index, index, index), { minLength: 3, maxLength: 5 });
   const property = fc.property(rounds, (all) => {
@@ -70,7 +70,7 @@ test("a repeated call also deletes what was written since", () => {
       );
     }
   });
-  fc.assert(property, { numRuns: 4 });
+  await fc.assert(property, { numRuns: 4 });
 });
 
 test("settled keys are deleted in one entry without being read, and free their space", () => {

@@ -146,7 +146,7 @@ const anyStep = fc.oneof(
   fc.record({ ticks: fc.integer({ min: 1, max: 8 }) }),
 );
 
-test("scans that skip equal scans that do not, whatever is written meanwhile", () => {
+test("scans that skip equal scans that do not, whatever is written meanwhile", async () => {
   let skipping = 0;
   const steps = fc.array(anyStep, { minLength: 20, maxLength: 40 });
   const property = fc.property(steps, fc.constantFrom(2048, 8192, 65_536), (all, sliceWork) => {
@@ -183,7 +183,7 @@ test("scans that skip equal scans that do not, whatever is written meanwhile", (
     }
     assert.equal(store.node.state!.emptyRanges.unchanged, []);
   });
-  fc.assert(property, { numRuns: Number(process.env["RUNS"] ?? 25) });
+  await fc.assert(property, { numRuns: Number(process.env["RUNS"] ?? 25) });
   assert.ok(skipping > 20, `${skipping} scans could skip`);
 });
 
@@ -200,7 +200,7 @@ const anyCountStep = fc.oneof(
   }),
 );
 
-test("counts that skip equal scans that do not, also among locks", () => {
+test("counts that skip equal scans that do not, also among locks", async () => {
   const steps = fc.array(anyCountStep, { minLength: 20, maxLength: 40 });
   const property = fc.property(steps, fc.constantFrom(256, 2048, 65_536), (all, sliceWork) => {
     const reads = { sliceWork, stepWork: sliceWork, resumeWork: sliceWork, replyBytes: 1 << 20 };
@@ -223,7 +223,7 @@ test("counts that skip equal scans that do not, also among locks", () => {
       }
     }
   });
-  fc.assert(property, { numRuns: Number(process.env["RUNS"] ?? 10) });
+  await fc.assert(property, { numRuns: Number(process.env["RUNS"] ?? 10) });
 });
 
 /** The first locked key, or else the number of pairs with the first and the last one. */

@@ -21,7 +21,7 @@ const started = (): RunningCluster =>
 const refuses = (cluster: RunningCluster, version: bigint): boolean =>
   said(cluster.send(getCall(cluster.context(), "k", version))).includes("GC life time");
 
-test("a safe point is enforced only after the grace period, however often it moves", () => {
+test("a safe point is enforced only after the grace period, however often it moves", async () => {
   const moves = fc.array(fc.boolean(), { minLength: 20, maxLength: 30 });
   const property = fc.property(moves, (steps) => {
     const cluster = started();
@@ -37,7 +37,7 @@ test("a safe point is enforced only after the grace period, however often it mov
       assert.ok(gc.safePoint >= pointOf(LATEST_MS), `${gc.safePoint} is still in force`);
     }
   });
-  fc.assert(property, { numRuns: 10 });
+  await fc.assert(property, { numRuns: 10 });
 });
 
 test("a store that starts enforces PD's point at once", () => {

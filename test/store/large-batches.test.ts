@@ -71,13 +71,13 @@ class Load {
   }
 }
 
-test("exactly the locks of open transactions exist, wherever flushes have put them", () => {
+test("exactly the locks of open transactions exist, wherever flushes have put them", async () => {
   const anyStep = fc.oneof(
     { weight: 12, arbitrary: fc.nat(BATCHES - 1) },
     fc.constantFrom("restart" as const, "no cache" as const),
   );
   const anySteps = fc.array(anyStep, { minLength: 12, maxLength: 16 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 250, max: 400 }), anySteps, (kib, steps) => {
       const load = new Load(kib * KIB);
       const { cluster, node } = load;
@@ -93,7 +93,6 @@ test("exactly the locks of open transactions exist, wherever flushes have put th
       }
     }),
     {
-      includeErrorInReport: true,
       numRuns: 3,
       // The first batch is flushed, and is committed when the next memtable has many locks.
       examples: [

@@ -44,7 +44,7 @@ function scanAll(cluster: RunningCluster): Key[] {
   }
 }
 
-test("a client without pages reads every pair of a region of any size", () => {
+test("a client without pages reads every pair of a region of any size", async () => {
   const sizes = fc.array(fc.integer({ min: 1, max: 3000 }), { minLength: 20, maxLength: 80 });
   const property = fc.property(sizes, fc.boolean(), (lengths, isFlushed) => {
     const cluster = new RunningCluster(1, { reads, memtableBytes: isFlushed ? 16_384 : 1 << 20 });
@@ -52,7 +52,7 @@ test("a client without pages reads every pair of a region of any size", () => {
     for (const [i, key] of keys.entries()) cluster.put([key], "v".repeat(lengths[i]!));
     assert.equal(scanAll(cluster), keys);
   });
-  fc.assert(property, { numRuns: 8 });
+  await fc.assert(property, { numRuns: 8 });
 });
 
 test("a scan may exceed the limit of other replies", () => {

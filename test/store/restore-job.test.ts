@@ -84,14 +84,14 @@ test("a build fails if a header that is corrupted while it runs hides a section"
   assert.is(outcome.ok || outcome.failure.reason, "corrupt");
 });
 
-test("data files become the records that their rows become", () => {
+test("data files become the records that their rows become", async () => {
   const text = fc.string({ unit: fc.constantFrom("\0", "a", "\xff"), maxLength: 18, size: "max" });
   const one = fc
     .tuple(text, fc.constantFrom(0, 3, 60, 255, 256), fc.constantFrom(0, 0, NOW_MS, NOW_MS + 1))
     .map(([key, size, expiry]) => entry(key, `${key}xy`.repeat(200).slice(0, size), expiry));
   const all = fc.uniqueArray(one, { selector: ({ key }) => key, maxLength: 14, size: "max" });
   const bound = fc.option(fc.nat(13), { freq: 2, nil: 99 });
-  fc.assert(
+  await fc.assert(
     fc.property(all, text.map(Key), bound, bound, fc.nat(14), (given, prefix, low, high, cut) => {
       const entries = given.toSorted((a, b) => (a.key < b.key ? -1 : 1));
       const range = { start: entries[low]?.key ?? EMPTY_KEY, end: entries[high]?.key ?? EMPTY_KEY };
@@ -114,12 +114,12 @@ test("data files become the records that their rows become", () => {
   );
 });
 
-test("raw data files become the records that their pairs become", () => {
+test("raw data files become the records that their pairs become", async () => {
   const text = fc.string({ unit: fc.constantFrom("\0", "a", "\xff"), maxLength: 18, size: "max" });
   const pair = fc.tuple(text, fc.constantFrom(0, 3, 300), fc.constantFrom(0, 5, 2 ** 50));
   const pairs = fc.uniqueArray(pair, { selector: ([key]) => key, minLength: 1 });
   const modes = fc.record({ encodesKeys: fc.boolean(), ttlEnabled: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(pairs, text.map(Key), modes, fc.nat(9), (given, prefix, raw, cut) => {
       const entries = given
         .map(([key, size, expiry]) => entry(key, "v".repeat(size), raw.ttlEnabled ? expiry : 0))

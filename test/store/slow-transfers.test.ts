@@ -114,11 +114,11 @@ class Stores extends RunningCluster {
 }
 
 /** Some writes outlast the time for a repetition, and some pieces that for giving up. */
-function checkSpeeds(check: (speeds: Pick<Stores, "diskMs" | "linkMs">) => void): void {
+async function checkSpeeds(check: (speeds: Pick<Stores, "diskMs" | "linkMs">) => void) {
   const speeds = fc.record({ diskMs: fc.nat(GIVE_UP_MS - 1000), linkMs: fc.nat(2 * GIVE_UP_MS) });
   check({ diskMs: 3000, linkMs: 0 });
   check({ diskMs: 0, linkMs: GIVE_UP_MS + 2000 });
-  fc.assert(fc.property(speeds, check), { numRuns: 3 });
+  await fc.assert(fc.property(speeds, check), { numRuns: 3 });
 }
 
 test("a snapshot sends each piece once, and PD hears that it goes on", () =>

@@ -216,7 +216,7 @@ test("the log is bounded with a follower down, and keeps what it lacks of a quie
   }
 });
 
-test("entries of any size take at most a quarter of the memory limit, objects included", () => {
+test("entries of any size take at most a quarter of the memory limit, objects included", async () => {
   const memoryBytes = 256 * KIB;
   const throttle = { ...testConfig(1).throttle, reserveBytes: RESERVE, memoryBytes };
   const isBounded = fc.property(fc.nat(200), (valueBytes) => {
@@ -230,7 +230,7 @@ test("entries of any size take at most a quarter of the memory limit, objects in
       assert.ok(bytes <= memoryBytes / 4 + 80 * KIB, `${logEntries} entries take ${bytes} bytes`);
     }
   });
-  fc.assert(isBounded, { numRuns: 2, examples: [[0]], includeErrorInReport: true });
+  await fc.assert(isBounded, { numRuns: 2, examples: [[0]] });
 });
 
 test("an uncommitted entry of a region without a quorum pins no segment, and is not lost", () => {

@@ -238,7 +238,7 @@ test("the placement driver hears how much room is left", () => {
   assert.is(stats[0]?.capacity, node.config.capacityBytes);
 });
 
-test("the placement driver hears the used size, and the capacity as it is now", () => {
+test("the placement driver hears the used size, and the capacity as it is now", async () => {
   const size = fc.integer({ min: 1, max: 400_000 });
   const writes = fc.array(fc.tuple(fc.nat(20_000), size), { minLength: 1, maxLength: 5 });
   const reports = fc.property(fc.oneof(fc.constant(0), size), writes, (capacityBytes, rounds) => {
@@ -261,7 +261,7 @@ test("the placement driver hears the used size, and the capacity as it is now", 
       assert.is(available, Math.max(1, capacity - usedSize));
     }
   });
-  fc.assert(reports, { numRuns: 10 });
+  await fc.assert(reports, { numRuns: 10 });
 });
 
 test.run();

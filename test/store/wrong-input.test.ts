@@ -157,7 +157,7 @@ test("the quarantine for a malformed entry is not durable before an earlier spli
   equal(damaged, [false, true]);
 });
 
-test("no bytes fail an assertion when they are read as an entry", () => {
+test("no bytes fail an assertion when they are read as an entry", async () => {
   const wire = createWire();
   const tuples = fc
     .tuple(fc.nat(6), fc.array(fc.oneof(fc.nat(7), fc.jsonValue({ maxDepth: 2 }), fc.uint8Array())))
@@ -170,7 +170,7 @@ test("no bytes fail an assertion when they are read as an entry", () => {
     if (read.ok) equal(readEntry(encodeEntry(read.value, wire), wire), read);
   });
   const examples: [Uint8Array][] = [[Uint8Array.of(3, 0, 7, 0, 3, 0, 0, 0, 1, 1, 0)]];
-  fc.assert(property, { numRuns: 1000, examples, includeErrorInReport: true });
+  await fc.assert(property, { numRuns: 1000, examples });
 });
 
 test("a store with data does not bootstrap a PD from before the bootstrap", () => {
@@ -237,7 +237,7 @@ test("a store without room for a copy sends a region away", () => {
   equal(found, written);
 });
 
-test("no well-formed message from a peer fails an assertion", () => {
+test("no well-formed message from a peer fails an assertion", async () => {
   const base = new SpaceCluster(3);
   split(base, "m");
   base.run(2000);
@@ -286,7 +286,7 @@ test("no well-formed message from a peer fails an assertion", () => {
     cluster.run(100);
     equal(cluster.stopped, []);
   });
-  fc.assert(property, { numRuns: 25, includeErrorInReport: true });
+  await fc.assert(property, { numRuns: 25 });
 });
 
 test.run();

@@ -99,7 +99,7 @@ test("the picture marks an undetermined commit, and no other line", () => {
   ]);
 });
 
-test("labels of commits never overlap, count those without one, and prefer related commits", () => {
+test("labels of commits never overlap, count those without one, and prefer related commits", async () => {
   const anyCommit = fc.record({
     node: fc.constant(0),
     timeUs: fc.nat(800),
@@ -124,7 +124,7 @@ test("labels of commits never overlap, count those without one, and prefer relat
         assert.ok(a.left + a.width <= b.left || b.left + b.width <= a.left);
     }
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test.run();

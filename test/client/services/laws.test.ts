@@ -25,9 +25,9 @@ const forSome = <T>(
   any: fc.Arbitrary<T>,
   law: (conditions: Conditions, value: T) => Promise<void>,
 ): Promise<void> =>
-  fc.assert(fc.asyncProperty(anyConditions, any, law), {
+  fc.assert(fc.property(anyConditions, any, law), {
     numRuns,
-    unbiased: true,
+    plugins: [fc.unbiased()],
     endOnFailure: true,
   });
 

@@ -128,9 +128,9 @@ test("below the capacity no call fails", () => {
     withStore(setting, queue(), async (offer) => {
       assert.equal(errorsOf(await offer({ from: 0, until: 2, perDeadline: 0.9 * CAPACITY })), []);
     });
-  return fc.assert(fc.asyncProperty(anySetting, law), {
+  return fc.assert(fc.property(anySetting, law), {
     numRuns: Number(process.env["RUNS"] ?? 10),
-    unbiased: true,
+    plugins: [fc.unbiased()],
     endOnFailure: true,
   });
 });

@@ -56,7 +56,7 @@ test("an ENUM column reads as its name or its position", () => {
   }
 });
 
-test("every signature answers arbitrary arguments with a value or an SQL error", () => {
+test("every signature answers arbitrary arguments with a value or an SQL error", async () => {
   const names = (Object.keys(ScalarFuncSig) as (keyof typeof ScalarFuncSig)[]).filter((name) =>
     findSignature(ScalarFuncSig[name]),
   );
@@ -83,7 +83,7 @@ test("every signature answers arbitrary arguments with a value or an SQL error",
       assert.not.match(evaluate(call(name, type, ...args)), "undefined");
     },
   );
-  fc.assert(property, { numRuns: 5000 });
+  await fc.assert(property, { numRuns: 5000 });
 });
 
 test.run();

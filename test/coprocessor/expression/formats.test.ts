@@ -26,8 +26,8 @@ const integer = fc
   .constantFrom(2n, 27n, 53n, 54n, 200n)
   .chain((bits) => fc.bigInt(-(1n << bits), 1n << bits));
 
-test("integer operations agree with bigint and return the one representation", () => {
-  fc.assert(
+test("integer operations agree with bigint and return the one representation", async () => {
+  await fc.assert(
     fc.property(integer, integer, (a, b) => {
       fc.pre(b !== 0n);
       const expected = [a + b, a * b, a / b, a % b].map(intOf);
@@ -48,8 +48,8 @@ test("a decimal has MySQL's bytes in rows and TiDB's in chunks", () => {
   assert.throws(() => decodeDecimal(encodeDecimal(value).subarray(0, 8), 0), /incomplete/);
 });
 
-test("decimals survive text and bytes, and their bytes keep their order", () => {
-  fc.assert(
+test("decimals survive text and bytes, and their bytes keep their order", async () => {
+  await fc.assert(
     fc.property(integer, integer, fc.nat(30), (x, y, scale) => {
       const [a, b] = [decimal(intOf(x), scale), decimal(intOf(y), scale)];
       assert.equal(parseDecimal(formatDecimal(a)), { value: a, status: "ok" });
@@ -62,8 +62,8 @@ test("decimals survive text and bytes, and their bytes keep their order", () => 
   );
 });
 
-test("UTF-8 agrees with the platform, and each invalid byte is one character", () => {
-  fc.assert(
+test("UTF-8 agrees with the platform, and each invalid byte is one character", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "binary" }), (text) => {
       assert.is(bytesOf(text), Buffer.from(text).toString("latin1"));
       assert.is(textOf(bytesOf(text)), text);

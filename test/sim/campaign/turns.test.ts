@@ -42,16 +42,16 @@ function deal(
   return Array.from(ledger.scenarios.values(), ({ wallSeconds }) => wallSeconds);
 }
 
-test("each scenario has time by its yield, however long its runs are", () => {
+test("each scenario has time by its yield, however long its runs are", async () => {
   const scenario = fc.tuple(fc.integer({ min: 1, max: 40 }), fc.nat(9));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(scenario, { minLength: 2, maxLength: 12 }), (scenarios) => {
       const lasts = scenarios.map(([tenths]) => tenths / 10);
       const yields = scenarios.map(([, bugs]) => bugs);
       const perShare = deal(lasts, yields, 1000).map((had, i) => had / (1 + yields[i]!));
       assert.ok(Math.max(...perShare) - Math.min(...perShare) <= 4.001, String(perShare));
     }),
-    { numRuns: 30, includeErrorInReport: true },
+    { numRuns: 30 },
   );
 });
 

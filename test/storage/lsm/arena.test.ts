@@ -17,8 +17,8 @@ const anyLength = fc.oneof(
   { weight: 1, arbitrary: fc.integer({ min: 60_000, max: 140_000 }) },
 );
 
-test("every value stays where it was put, whatever comes after it", () => {
-  fc.assert(
+test("every value stays where it was put, whatever comes after it", async () => {
+  await fc.assert(
     fc.property(fc.array(anyLength, { minLength: 1, maxLength: 60, size: "max" }), (lengths) => {
       const arena = newArena();
       const values = lengths.map((length, i) => new Uint8Array(length).fill(i + 1));
@@ -37,7 +37,7 @@ test("every value stays where it was put, whatever comes after it", () => {
       const held = arena.chunks.reduce((sum, chunk) => sum + chunk.length, 0);
       assert.ok(held <= (kept * 8) / 7 + 2 * 64 * 1024, `${held} bytes for ${kept}`);
     }),
-    { includeErrorInReport: true, numRuns: 200 },
+    { numRuns: 200 },
   );
 });
 

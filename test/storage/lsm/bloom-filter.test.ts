@@ -14,8 +14,8 @@ const anyKey = fc.string({ unit: "binary-ascii", maxLength: 20 }).map((text) => 
 const numbered = (prefix: string, count: number): Key[] =>
   Array.from({ length: count }, (_, i) => `${prefix}${i}` as Key);
 
-test("a Bloom filter has no false negatives, however often it has grown", () => {
-  fc.assert(
+test("a Bloom filter has no false negatives, however often it has grown", async () => {
+  await fc.assert(
     fc.property(fc.array(anyKey, { maxLength: 400 }), (keys) => {
       const bloomFilter = new BloomFilter();
       for (const [i, key] of keys.entries()) {
@@ -23,7 +23,7 @@ test("a Bloom filter has no false negatives, however often it has grown", () => 
         assert.ok(keys.slice(0, i + 1).every((known) => bloomFilter.mayContain(known)));
       }
     }),
-    { includeErrorInReport: true, numRuns: 20 },
+    { numRuns: 20 },
   );
 });
 

@@ -22,8 +22,8 @@ const test = suite("bulk writes");
 
 const anyFamily = fc.constantFrom("default" as const, "lock" as const, "write" as const);
 
-test("a delete that has asked the filters hides its key in all sources", () => {
-  fc.assert(
+test("a delete that has asked the filters hides its key in all sources", async () => {
+  await fc.assert(
     fc.property(anyStack, anyOperations, fc.array(anyKey), (spec, operations, deleted) => {
       const built = new Built("lock", spec);
       const workspace = built.workspace();
@@ -39,13 +39,13 @@ test("a delete that has asked the filters hides its key in all sources", () => {
         assert.is(value && numberOf(value), model.get(key));
       }
     }),
-    { includeErrorInReport: true, numRuns: 200 },
+    { numRuns: 200 },
   );
 });
 
-test("a flush reads from the arena what a cursor reads", () => {
+test("a flush reads from the arena what a cursor reads", async () => {
   const anyLength = fc.constantFrom(0, 9, 30, 9000, MAX_KEPT_KEY + 1);
-  fc.assert(
+  await fc.assert(
     fc.property(anyFamily, anyStack, anyOperations, anyLength, (cf, spec, operations, length) => {
       const built = new Built(cf, spec);
       const workspace = built.workspace();
@@ -59,7 +59,7 @@ test("a flush reads from the arena what a cursor reads", () => {
       }
       assert.is(bytes.next(), undefined);
     }),
-    { includeErrorInReport: true, numRuns: 200 },
+    { numRuns: 200 },
   );
 });
 

@@ -85,8 +85,8 @@ const A_TABLE: Older = {
   version: versionOf({ write: [[everywhere]] }),
 };
 
-test("the index agrees with the tree for every version of a memtable", () => {
-  fc.assert(
+test("the index agrees with the tree for every version of a memtable", async () => {
+  await fc.assert(
     fc.property(
       fc.array(anyEdit, { minLength: 1, maxLength: 12 }),
       fc.constantFrom(NOTHING, A_TABLE),
@@ -109,7 +109,7 @@ test("the index agrees with the tree for every version of a memtable", () => {
         }
       },
     ),
-    { includeErrorInReport: true, numRuns: 300 },
+    { numRuns: 300 },
   );
 });
 

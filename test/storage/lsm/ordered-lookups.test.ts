@@ -15,9 +15,9 @@ const test = suite("lookups in key order");
 const ordered = (keys: Iterable<Key>, reverse: boolean): Key[] =>
   reverse ? [...new Set(keys)].sort().reverse() : [...new Set(keys)].sort();
 
-test("they find what the sources fold into, with tombstones and range tombstones", () => {
+test("they find what the sources fold into, with tombstones and range tombstones", async () => {
   const others = fc.array(anyKey, { maxLength: 60, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(
       anyStack,
       anyOperations,
@@ -34,7 +34,7 @@ test("they find what the sources fold into, with tombstones and range tombstones
         }
       },
     ),
-    { includeErrorInReport: true, numRuns: 1000 },
+    { numRuns: 1000 },
   );
 });
 
@@ -54,11 +54,11 @@ function threeTables() {
   return { disk, stack: { memtable: emptyMemtable(), layers: [], version } };
 }
 
-test("they read the same blocks as single lookups, and meet the same damage", () => {
+test("they read the same blocks as single lookups, and meet the same damage", async () => {
   const anyNumbers = fc.array(fc.nat(KEYS + 5), { maxLength: 2 * KEYS, size: "max" });
   const anyDamage = fc.option(fc.tuple(fc.constantFrom(1, 2, 3), fc.nat(1000)));
   const anyCapacity = fc.constantFrom(0, 12_000, 1 << 20);
-  fc.assert(
+  await fc.assert(
     fc.property(anyNumbers, anyDamage, anyCapacity, fc.boolean(), (numbers, at, bytes, reverse) => {
       const [single, inOrder] = [false, true].map((isInOrder) => {
         const { disk, stack } = threeTables();
@@ -78,7 +78,7 @@ test("they read the same blocks as single lookups, and meet the same damage", ()
       });
       assert.equal(inOrder, single);
     }),
-    { includeErrorInReport: true, numRuns: 60 },
+    { numRuns: 60 },
   );
 });
 

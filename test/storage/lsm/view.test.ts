@@ -86,8 +86,8 @@ function compareMoves(cursor: KvCursor, rows: readonly Row[], moves: readonly Mo
   }
 }
 
-test("a stack reads as the map that its sources fold into, oldest to newest", () => {
-  fc.assert(
+test("a stack reads as the map that its sources fold into, oldest to newest", async () => {
+  await fc.assert(
     fc.property(
       anyStack,
       anyOperations,
@@ -109,12 +109,12 @@ test("a stack reads as the map that its sources fold into, oldest to newest", ()
         assert.equal(walked(view, "write", EVERYWHERE), []);
       },
     ),
-    { includeErrorInReport: true, numRuns: 1500 },
+    { numRuns: 1500 },
   );
 });
 
-test("a cursor seeks and reverses anywhere within its bounds", () => {
-  fc.assert(
+test("a cursor seeks and reverses anywhere within its bounds", async () => {
+  await fc.assert(
     fc.property(
       anyStack,
       anyOperations,
@@ -128,12 +128,12 @@ test("a cursor seeks and reverses anywhere within its bounds", () => {
         compareMoves(cursor, rowsOf(built.model, bounds), moves);
       },
     ),
-    { includeErrorInReport: true, numRuns: 3000 },
+    { numRuns: 3000 },
   );
 });
 
-test("later changes to a workspace do not affect a snapshot", () => {
-  fc.assert(
+test("later changes to a workspace do not affect a snapshot", async () => {
+  await fc.assert(
     fc.property(anyStack, fc.array(anyOperations, { maxLength: 5 }), (spec, rounds) => {
       const built = new Built("default", spec);
       const workspace = built.workspace();
@@ -147,7 +147,7 @@ test("later changes to a workspace do not affect a snapshot", () => {
         for (const [key, value] of model) assert.is(numberOf(view.get("default", key)!), value);
       }
     }),
-    { includeErrorInReport: true, numRuns: 300 },
+    { numRuns: 300 },
   );
 });
 
@@ -171,13 +171,13 @@ test("two workspaces on one memtable do not write over each other's values", () 
 const versioned = (user: Key, version: number): Key =>
   (user + "\0".repeat(7) + String.fromCharCode(version)) as Key;
 
-test("a cursor with a filter key returns all entries that have that filter key", () => {
+test("a cursor with a filter key returns all entries that have that filter key", async () => {
   const lengthen = (key: Key): Key =>
     key.length === 0 ? key : versioned(key.slice(0, 1) as Key, key.length);
   const ofSource = <S extends { readonly entries: readonly { readonly key: Key }[] }>(
     source: S,
   ): S => ({ ...source, entries: source.entries.map((e) => ({ ...e, key: lengthen(e.key) })) });
-  fc.assert(
+  await fc.assert(
     fc.property(anyStack, fc.constantFrom("a", "b", "c", "\xff"), (spec, letter) => {
       const built = new Built("write", {
         levels: spec.levels.map((run) => ({ ...run, source: ofSource(run.source) })),
@@ -197,7 +197,7 @@ test("a cursor with a filter key returns all entries that have that filter key",
       }
       assert.equal(backwards.filter(isWanted), all);
     }),
-    { includeErrorInReport: true, numRuns: 500 },
+    { numRuns: 500 },
   );
 });
 
@@ -217,8 +217,8 @@ function withVersions<T>(data: T): T {
   return Object.fromEntries(entries) as T;
 }
 
-test("a prefix lookup finds the same version as a cursor", () => {
-  fc.assert(
+test("a prefix lookup finds the same version as a cursor", async () => {
+  await fc.assert(
     fc.property(
       anyStack.map(withVersions),
       anyOperations.map(withVersions),
@@ -249,7 +249,7 @@ test("a prefix lookup finds the same version as a cursor", () => {
         }
       },
     ),
-    { includeErrorInReport: true, numRuns: 1500 },
+    { numRuns: 1500 },
   );
 });
 

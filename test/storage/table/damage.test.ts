@@ -213,8 +213,8 @@ test("a read error is reported as unreadable, and the read succeeds once the dis
   assert.is(verifyTable(disk, meta)[0]!.reason, "unreadable");
 });
 
-test("random bytes are never accepted as a table", () => {
-  fc.assert(
+test("random bytes are never accepted as a table", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.boolean(), (garbage, hasMagic) => {
       const { disk, meta } = intact();
       const tail = hasMagic ? [...keyToBytes(Key("RUTILET\x01"))] : [];
@@ -223,7 +223,6 @@ test("random bytes are never accepted as a table", () => {
       assert.is(verifyTable(disk, { ...meta, size: bytes.length }).length, 1);
       assert.is(readAll(disk, { ...meta, size: bytes.length }).length, 1);
     }),
-    { includeErrorInReport: true },
   );
 });
 

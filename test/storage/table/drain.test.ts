@@ -23,8 +23,8 @@ function drained(cursor: EntryCursor, start: Key, end: Key, atOnce: number): [Ke
   return entries;
 }
 
-test("draining gives the entries of a range, wherever it is interrupted", () => {
-  fc.assert(
+test("draining gives the entries of a range, wherever it is interrupted", async () => {
+  await fc.assert(
     fc.property(
       anyContent,
       anyOptions,

@@ -32,13 +32,12 @@ const filterOf = (keys: readonly Key[], bits: number): Uint8Array => {
 /** Realistic row keys: 19 bytes, with a common prefix of 11, ascending. */
 const row = (id: number): Key => `t\x80\0\0\0\0\0\0\x2a_r${idKey(id)}` as Key;
 
-test("a filter has no false negatives", () => {
-  fc.assert(
+test("a filter has no false negatives", async () => {
+  await fc.assert(
     fc.property(fc.array(anyKey), fc.integer({ min: 1, max: 30 }), (keys, bits) => {
       const filter = filterOf(keys, bits);
       for (const key of keys) assert.ok(has(filter, key));
     }),
-    { includeErrorInReport: true },
   );
 });
 

@@ -8,8 +8,8 @@ const test = suite("table index");
 
 const anyKey = fc.stringMatching(/^[ab]{1,5}$/).map((text) => Key(text));
 
-test("an index finds blocks and prefixes as comparisons of its start keys do", () => {
-  fc.assert(
+test("an index finds blocks and prefixes as comparisons of its start keys do", async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(anyKey, { minLength: 1, maxLength: 4 }), anyKey, (keys, key) => {
       const starts = keys.toSorted((a, b) => (a < b ? -1 : 1));
       const builder = new IndexBuilder();
@@ -22,7 +22,7 @@ test("an index finds blocks and prefixes as comparisons of its start keys do", (
       for (const [i, start] of starts.entries())
         assert.is(index.startsWith(i, key), start.startsWith(key));
     }),
-    { includeErrorInReport: true, numRuns: 500 },
+    { numRuns: 500 },
   );
 });
 

@@ -6,7 +6,7 @@ import { suite } from "../../harness.ts";
 
 const test = suite("lz4");
 
-const RUNS = { numRuns: 300, includeErrorInReport: true };
+const RUNS = { numRuns: 300 };
 
 /** Bytes that repeat each other and themselves in many ways, some of them long. */
 const anyBytes = fc
@@ -28,11 +28,11 @@ const compressed = (bytes: Uint8Array): Uint8Array => {
   return target.slice(0, compressor.compress(bytes, target));
 };
 
-test("decompression restores the input", () => {
+test("decompression restores the input", async () => {
   const far = new Uint8Array(200_000);
   for (let i = 0; i < far.length; i++) far[i] = (i * i) >>> 7;
   far.copyWithin(150_000, 0, 20_000);
-  fc.assert(
+  await fc.assert(
     fc.property(anyBytes, (bytes) => {
       const small = compressed(bytes);
       assert.ok(small.length <= lz4Bound(bytes.length));
@@ -51,8 +51,8 @@ test("the bytes are those of the LZ4 block format", () => {
   assert.is(hex(compressed(new Uint8Array(300))), "1f000100ff14500000000000");
 });
 
-test("invalid LZ4, or LZ4 of another size, is refused without throwing", () => {
-  fc.assert(
+test("invalid LZ4, or LZ4 of another size, is refused without throwing", async () => {
+  await fc.assert(
     fc.property(anyBytes, fc.nat(), fc.nat(255), fc.nat(), (bytes, place, byte, length) => {
       const small = compressed(bytes);
       const target = new Uint8Array(bytes.length);

@@ -101,9 +101,9 @@ test("a valid table built by this fixture passes verification", () => {
   assert.equal(readings(disk, meta), { keys: KEYS, damaged: false });
 });
 
-test("reads of a block with arbitrary numbers terminate, and disorder is detected", () => {
+test("reads of a block with arbitrary numbers terminate, and disorder is detected", async () => {
   const { block } = honest();
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.nat(block.length - 1), fc.nat(255)), { minLength: 1, maxLength: 3 }),
       fc.nat(block.length),
@@ -122,7 +122,7 @@ test("reads of a block with arbitrary numbers terminate, and disorder is detecte
         for (let i = 1; i < keys.length; i++) assert.ok(keys[i - 1]! < keys[i]!);
       },
     ),
-    { numRuns: 3000, includeErrorInReport: true },
+    { numRuns: 3000 },
   );
 });
 
@@ -139,9 +139,9 @@ test("a key whose shared prefix is longer than the previous key is corrupt", () 
   assert.ok(readings(disk, meta).damaged);
 });
 
-test("reads with a malformed index or properties block terminate, and the fault is detected", () => {
+test("reads with a malformed index or properties block terminate, and the fault is detected", async () => {
   const truth = honest();
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom("index" as const, "properties" as const),
       fc.nat(),
@@ -159,7 +159,7 @@ test("reads with a malformed index or properties block terminate, and the fault 
         else verifyTable(disk, meta);
       },
     ),
-    { numRuns: 1000, includeErrorInReport: true },
+    { numRuns: 1000 },
   );
 });
 

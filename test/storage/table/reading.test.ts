@@ -12,7 +12,7 @@ import { MemoryDisk, OPTIONS, anyContent, anyKey, anyOptions, build } from "./ta
 
 const test = suite("table reading");
 
-const RUNS = { numRuns: 150, includeErrorInReport: true };
+const RUNS = { numRuns: 150 };
 const anyCapacity = fc.constantFrom(0, 3000, 1 << 20);
 
 const same = (a: Entry | undefined, b: Entry | undefined): void => {
@@ -20,8 +20,8 @@ const same = (a: Entry | undefined, b: Entry | undefined): void => {
   assert.equal(a === undefined || a === TOMBSTONE ? a : new Uint8Array(a), b);
 };
 
-test("a table answers each of its keys, and no other", () => {
-  fc.assert(
+test("a table answers each of its keys, and no other", async () => {
+  await fc.assert(
     fc.property(
       anyContent,
       anyOptions,
@@ -74,8 +74,8 @@ const anyMove: fc.Arbitrary<Move> = fc.record({
   count: fc.integer({ min: 1, max: 30 }),
 });
 
-test("a cursor behaves like an index into a sorted array, in both directions", () => {
-  fc.assert(
+test("a cursor behaves like an index into a sorted array, in both directions", async () => {
+  await fc.assert(
     fc.property(
       anyContent,
       anyOptions,
@@ -121,8 +121,8 @@ const walk = (cursor: EntryCursor, step: "next" | "previous"): Key[] => {
   return keys;
 };
 
-test("a cursor visits every entry from either end", () => {
-  fc.assert(
+test("a cursor visits every entry from either end", async () => {
+  await fc.assert(
     fc.property(anyContent, anyOptions, (content, options) => {
       const disk = new MemoryDisk();
       const cursor = new TableCache(disk, 1 << 20).cursor(build(disk, 7, content, options));
@@ -136,8 +136,8 @@ test("a cursor visits every entry from either end", () => {
   );
 });
 
-test("a table's metadata holds its counts, bounds and range tombstones", () => {
-  fc.assert(
+test("a table's metadata holds its counts, bounds and range tombstones", async () => {
+  await fc.assert(
     fc.property(anyContent, anyOptions, (content, options) => {
       const disk = new MemoryDisk();
       const meta = build(disk, 7, content, options);

@@ -38,7 +38,7 @@ function dataSizeOf(bytes: Uint8Array): number {
   return read.footer.dataSize;
 }
 
-test("damage behind the data blocks costs no entry, and a cut gives no wrong one", () => {
+test("damage behind the data blocks costs no entry, and a cut gives no wrong one", async () => {
   const property = fc.property(anyContent, anyOptions, fc.nat(), (content, options, choice) => {
     const disk = new MemoryDisk();
     const meta = build(disk, 7, content, options);
@@ -51,7 +51,7 @@ test("damage behind the data blocks costs no entry, and a cut gives no wrong one
     disk.files.set(FILE, bytes.slice(0, choice % bytes.length));
     countReadable(disk, meta, content);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 const large = (prefix: string): Content => ({

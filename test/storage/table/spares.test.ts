@@ -11,8 +11,8 @@ import { MemoryDisk, build } from "./tables.ts";
 
 const test = suite("memory of blocks");
 
-test("a buffer from the pool has at least the requested size, and is not shared", () => {
-  fc.assert(
+test("a buffer from the pool has at least the requested size, and is not shared", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(70_000), fc.boolean())), (steps) => {
       const spares = new Spares();
       const taken = new Set<Uint8Array>();
@@ -27,7 +27,7 @@ test("a buffer from the pool has at least the requested size, and is not shared"
         spares.give(first!);
       }
     }),
-    { includeErrorInReport: true, numRuns: 60 },
+    { numRuns: 60 },
   );
 });
 
@@ -40,7 +40,7 @@ test("returned buffers are reused, up to one megabyte", () => {
   assert.is(reused, Math.floor((1 << 20) / roomOf(4200)));
 });
 
-test("random gets through a full cache reuse the buffers of evicted blocks", () => {
+test("random gets through a full cache reuse the buffers of evicted blocks", async () => {
   const ROWS = 800;
   const entries = Array.from({ length: ROWS }, (_, i) => [idKey(i), new Uint8Array(1000)] as const);
   const reuses = fc.property(fc.integer({ min: 10, max: 75 }), fc.nat(), (percent, seed) => {
@@ -63,11 +63,11 @@ test("random gets through a full cache reuse the buffers of evicted blocks", () 
     const [fresh, missed] = [buffers.size - known, cache.misses - misses];
     assert.ok(fresh <= missed / 25, `${fresh} new buffers for ${missed} misses`);
   });
-  fc.assert(reuses, { numRuns: 5, examples: [[70, 0]], includeErrorInReport: true });
+  await fc.assert(reuses, { numRuns: 5, examples: [[70, 0]] });
 });
 
-test("a copy keeps its bytes, whatever becomes of the original and of other copies", () => {
-  fc.assert(
+test("a copy keeps its bytes, whatever becomes of the original and of other copies", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 10_000 })), (sizes) => {
       const copies = new Copies();
       const source = new Uint8Array(12_000);
@@ -81,7 +81,7 @@ test("a copy keeps its bytes, whatever becomes of the original and of other copi
         assert.ok(copy.every((byte) => byte === ((i + 1) & 255)));
       });
     }),
-    { includeErrorInReport: true, numRuns: 60 },
+    { numRuns: 60 },
   );
 });
 

@@ -6,10 +6,10 @@ import { meta } from "../records.ts";
 
 const test = suite("depth of level 0");
 
-test("the depth of level 0 is the length of its longest chain of overlapping tables", () => {
+test("the depth of level 0 is the length of its longest chain of overlapping tables", async () => {
   const key = fc.integer({ min: 0, max: 25 }).map((at) => String.fromCharCode(97 + at));
   const ranges = fc.array(fc.tuple(key, key), { maxLength: 30 });
-  fc.assert(
+  await fc.assert(
     fc.property(ranges, (drawn) => {
       const tables = drawn.map(([a, b], i) => meta(100 - i, a < b ? a : b, a < b ? b : a));
       const piles: number[] = [];

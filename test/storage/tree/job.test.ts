@@ -146,9 +146,9 @@ function meant(sources: readonly Source[], covered: readonly KeyRange[]): Map<nu
   return all;
 }
 
-test("a compaction writes the merge of its sources, in disjoint tables", () => {
+test("a compaction writes the merge of its sources, in disjoint tables", async () => {
   let many = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(anySource, { minLength: 1, maxLength: 5 }),
       fc.boolean(),
@@ -183,7 +183,7 @@ test("a compaction writes the merge of its sources, in disjoint tables", () => {
         if (bottom) assert.ok(tables.every((t) => t.tombstones + t.rangeTombstones.length === 0));
       },
     ),
-    { includeErrorInReport: true, numRuns: 150 },
+    { numRuns: 150 },
   );
   assert.ok(many > 10, `${many} with several tables`);
 });

@@ -126,9 +126,9 @@ const anyRange = fc
   .tuple(fc.nat(150), fc.integer({ min: 1, max: 150 }))
   .map(([from, count]) => ({ start: keyOf(from), end: keyOf(from + count) }));
 
-test("kept tables and copied blocks give the merge of the runs, and cross no exact cut", () => {
+test("kept tables and copied blocks give the merge of the runs, and cross no exact cut", async () => {
   let kept = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(anyRuns, anyRange, fc.boolean(), fc.boolean(), (drawn, range, bottom, isLz4) => {
       const tables = new Tables();
       const runs = written(tables, drawn);
@@ -141,13 +141,13 @@ test("kept tables and copied blocks give the merge of the runs, and cross no exa
       if (bottom) assert.ok(output.every(({ tombstones }) => tombstones === 0));
       kept += output.filter((table) => runs.flat().includes(table)).length;
     }),
-    { includeErrorInReport: true, numRuns: 120 },
+    { numRuns: 120 },
   );
   assert.ok(kept > 0);
 });
 
-test("an extraction has the values of its range, newest table first, each with its CRC", () => {
-  fc.assert(
+test("an extraction has the values of its range, newest table first, each with its CRC", async () => {
+  await fc.assert(
     fc.property(anyRuns, anyRange, fc.nat(4), (drawn, range, merged) => {
       const tables = new Tables();
       const runs = written(tables, drawn);
@@ -160,7 +160,7 @@ test("an extraction has the values of its range, newest table first, each with i
       assert.equal(tables.values(output), new Map(expected));
       assert.ok(output.every((table) => table.crc32 !== 0 && !crosses(table, range)));
     }),
-    { includeErrorInReport: true, numRuns: 80 },
+    { numRuns: 80 },
   );
 });
 
@@ -199,7 +199,7 @@ test("a table is marked for compression only if its blocks shrink", () => {
   assert.equal(marks, [true, false]);
 });
 
-test("text is marked and compressed, whatever the size of its values and what lies between them", () => {
+test("text is marked and compressed, whatever the size of its values and what lies between them", async () => {
   const random = generator(2);
   const noise = Uint8Array.from({ length: 200 }, () => 256 * random());
   const large = fc.tuple(fc.integer({ min: 17_000, max: 300_000 }), fc.nat(20));
@@ -223,7 +223,7 @@ test("text is marked and compressed, whatever the size of its values and what li
     assert.ok(size < plain[0]!.size / 3, `${size} bytes for ${plain[0]!.size}`);
     assert.not.ok(summary!.isCompressible);
   });
-  fc.assert(shrinks, { numRuns: 20 });
+  await fc.assert(shrinks, { numRuns: 20 });
 });
 
 test("a compressible table is rewritten for the last level, wherever it has entered the tree", () => {

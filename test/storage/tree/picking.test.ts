@@ -346,9 +346,9 @@ const at = (key: string): Picking["pointers"] => {
   return { ...pointers, default: pointers.default.map(() => Key(key)) };
 };
 
-test("picking is deterministic, and every pick applies as a version edit", () => {
+test("picking is deterministic, and every pick applies as a version edit", async () => {
   const anyTable = fc.tuple(fc.nat(20), fc.nat(6), fc.boolean());
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(anyTable, { maxLength: 6 }),
       fc.array(fc.tuple(fc.nat(5), fc.boolean()), { minLength: 3, maxLength: 16 }),
@@ -391,7 +391,7 @@ test("picking is deterministic, and every pick applies as a version edit", () =>
         );
       },
     ),
-    { includeErrorInReport: true, numRuns: 300 },
+    { numRuns: 300 },
   );
 });
 

@@ -107,7 +107,7 @@ class Tree {
   }
 }
 
-test("any mix of large and small tables keeps newer entries above older ones", () => {
+test("any mix of large and small tables keeps newer entries above older ones", async () => {
   const flush = fc.record({
     first: fc.nat(30),
     length: fc.constantFrom(0, 1, 3, 30),
@@ -123,7 +123,7 @@ test("any mix of large and small tables keeps newer entries above older ones", (
       if (next !== "flush") tree.compact(next === "idle");
     }
   });
-  fc.assert(property, { numRuns: 150, includeErrorInReport: true });
+  await fc.assert(property, { numRuns: 150 });
 });
 
 for (const below of ["nothing", "a small flush", "older data"] as const) {
