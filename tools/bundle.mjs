@@ -8,6 +8,7 @@ import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { buildName } from "../dist/simhost/campaign/build.js";
 import { markCheckers } from "./mark-checkers.mjs";
+import { commandCheck, libraryCheck } from "./node-check.mjs";
 import { updateBundle } from "./update-bundle.mjs";
 import { writeChanged } from "./write-changed.mjs";
 
@@ -214,6 +215,7 @@ const { outputFiles } = await build({
   format: "esm",
   platform: "node",
   target: "es2025",
+  banner: { js: libraryCheck(manifest) },
   plugins: [{ name: "load", setup }],
   logLevel: "warning",
   // Such as a function of a codec that rutile/embedded does not load.
@@ -231,7 +233,11 @@ updateBundle(FOLDER, files);
 for (const module of REPLACED) {
   const file = join(dist, `${module}.js`);
   const bundled = slashed(relative(dirname(file), join(FOLDER, basename(file))));
-  writeChanged(file, `#!/usr/bin/env node\nexport * from "./${bundled}";\n`);
+  const code =
+    module === "runtime/cli"
+      ? `${commandCheck(manifest)}\nawait import("./${bundled}");`
+      : `export * from "./${bundled}";`;
+  writeChanged(file, `#!/usr/bin/env node\n${code}\n`);
 }
 // In a clone, npx sets this mode only at its first call, so a new dist would lack it.
 const command = join(root, manifest.bin.rutile);
