@@ -4,6 +4,8 @@
 import { randomBytes, subtle } from "node:crypto";
 import { createRequire } from "node:module";
 import type { Crypto, Decompressors } from "../../engine/br/ports.ts";
+import { MAX_BLOCK_BYTES } from "../../engine/br/sst/reader.ts";
+import { zlib } from "../builtins.ts";
 
 /** Web Crypto refuses shared memory, in which BR's files never lie. */
 const unshared = (bytes: Uint8Array) => bytes as Uint8Array<ArrayBuffer>;
@@ -21,20 +23,26 @@ export const CRYPTO: Crypto = {
 
 type Decompress = (bytes: Uint8Array) => Uint8Array;
 
-/** Loads the library at its first use, which most stores never reach. */
-function decompressor(library: string, name: string): Decompressors["zstd"] {
-  let decompress: Decompress | undefined;
-  return (bytes) => {
-    decompress ??= (createRequire(import.meta.url)(library) as Record<string, Decompress>)[name]!;
-    try {
-      return decompress(bytes);
-    } catch {
-      return undefined;
-    }
-  };
-}
+/** Loaded at its first use, which most stores never reach. */
+let snappy: { readonly uncompress: Decompress } | undefined;
 
 export const DECOMPRESSORS: Decompressors = {
-  snappy: decompressor("snappyjs", "uncompress"),
-  zstd: decompressor("fzstd", "decompress"),
+  snappy(bytes) {
+    snappy ??= createRequire(import.meta.url)("snappyjs") as { readonly uncompress: Decompress };
+    return unlessDamaged(snappy.uncompress, bytes);
+  },
+  zstd: (bytes) => unlessDamaged(unzstd, bytes),
 };
+
+function unzstd(bytes: Uint8Array): Uint8Array {
+  const plain = zlib().zstdDecompressSync(bytes, { maxOutputLength: MAX_BLOCK_BYTES });
+  return new Uint8Array(plain.buffer, plain.byteOffset, plain.length);
+}
+
+function unlessDamaged(decompress: Decompress, bytes: Uint8Array): Uint8Array | undefined {
+  try {
+    return decompress(bytes);
+  } catch {
+    return undefined;
+  }
+}

@@ -24,7 +24,7 @@ import {
 } from "./format.ts";
 
 const [OLDEST_VERSION, NEWEST_VERSION] = [2, 5];
-const MAX_BLOCK_BYTES = 64 << 20;
+export const MAX_BLOCK_BYTES: number = 64 << 20;
 const CHECKSUM_NAMES = ["none", "CRC-32C", "xxHash", "xxHash64", "XXH3"];
 const CODEC_NAMES = ["none", "Snappy", "zlib", "bzip2", "LZ4", "LZ4HC", "Xpress", "zstd"];
 const CODECS: readonly number[] = Object.values(Codec);
