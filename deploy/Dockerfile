@@ -1,15 +1,15 @@
 # The node image. Build it from the root of the repository:
 #   docker build -f deploy/Dockerfile -t rutile .
-FROM node:24-slim AS build
+FROM node:26-slim AS build
 WORKDIR /opt/rutile
 COPY . .
 RUN npm ci --no-audit --no-fund \
-  && npm install --save-prod --ignore-scripts --no-audit --no-fund @aws-sdk/credential-providers@3.1197.0 \
+  && npm install --save-prod --ignore-scripts --no-audit --no-fund @aws-sdk/credential-providers@3.1204.0 \
   && npm prune --omit=dev --ignore-scripts \
   && rm -r dist/test dist/bench \
   && chmod +x dist/runtime/cli.js
 
-FROM node:24-slim
+FROM node:26-slim
 ENV NODE_ENV=production
 COPY --from=build /opt/rutile/package.json /opt/rutile/LICENSE /opt/rutile/deploy/probe.mjs /opt/rutile/
 COPY --from=build /opt/rutile/node_modules /opt/rutile/node_modules

@@ -1,10 +1,10 @@
 # What a pod of campaign.yaml runs: the simulator, compiled (npm ci builds). Built from the root of the repository.
-FROM node:24-slim AS build
+FROM node:26-slim AS build
 WORKDIR /rutile
 COPY . .
 RUN npm ci --no-audit --no-fund && npm prune --omit=dev --ignore-scripts
 
-FROM node:24-slim
+FROM node:26-slim
 WORKDIR /rutile
 # For the reports: the image has no clone to ask.
 ARG COMMIT=""

@@ -17,11 +17,12 @@ async function runTests(edit: (text: string) => string): Promise<Outcome> {
     writeFileSync(file, edit(text));
     return file;
   });
-  assert.equal(await compileFiles(files), { status: 0, output: "" });
+  const options = ["--noEmit", "--allowImportingTsExtensions"];
+  assert.equal(await compileFiles(files, options), { status: 0, output: "" });
   const seed = "(await import('fast-check')).configureGlobal({ seed: 1 });";
-  const program = `${seed} await import('./tickets.test.js');`;
+  const program = `${seed} await import('./tickets.test.ts');`;
   writeFileSync(join(folder, "seeded.js"), program);
-  return runNode(folder, ["--test-reporter=spec", "seeded.js"]);
+  return runNode(folder, ["seeded.js"]);
 }
 
 test("both tests pass as printed", async () => {
