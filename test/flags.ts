@@ -1,10 +1,8 @@
-import { NODE_20_FLAGS } from "../simhost/cli/compiler-flags.ts";
-
 /**
  * V8 flags of the processes that run tests, which save a quarter of the CPU time: every core has a
  * process already, and most code of a test runs too briefly to repay the optimising compiler.
  */
-export const testFlags = (version: string = process.version): readonly string[] => [
+export const TEST_FLAGS: readonly string[] = [
   "--max-semi-space-size=32",
   "--single-threaded-gc",
   "--no-incremental-marking",
@@ -12,5 +10,5 @@ export const testFlags = (version: string = process.version): readonly string[] 
   "--always-sparkplug",
   "--no-flush-bytecode",
   "--retain-maps-for-n-gc=1000000",
-  ...(version.startsWith("v20.") ? NODE_20_FLAGS : ["--invocation-count-for-turbofan=20000"]),
+  "--invocation-count-for-turbofan=20000",
 ];

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import type { Shard } from "../sim/frontends/campaign/plan.ts";
-import { testFlags } from "./flags.ts";
+import { TEST_FLAGS } from "./flags.ts";
 import type { Progress } from "./progress.ts";
 
 const CLOSING_LINE = /^(\d+) passed, (\d+) failed, (\d+) skipped\n$(?![^])/m;
@@ -62,7 +62,7 @@ export async function runShards(
   const totals = { passed: 0, failed: 0, skipped: 0 };
   const claims = mkdtempSync(join(tmpdir(), "rutile-shards-"));
   const work = async (): Promise<void> => {
-    const child = spawn(process.execPath, [...testFlags(), ...args, `--claims=${claims}`], {
+    const child = spawn(process.execPath, [...TEST_FLAGS, ...args, `--claims=${claims}`], {
       stdio: ["ignore", "pipe", "inherit"],
     });
     const stop = (): boolean => child.kill();

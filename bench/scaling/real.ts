@@ -70,7 +70,7 @@ export function measureFor(
   return measure(callers, readTimes, () => sleep(1000 * seconds));
 }
 
-/** The engine of a store runs in a worker thread, which only some versions of Node name. */
+/** A store's engine has a named thread. For a member of PD, the busiest thread counts. */
 function engineThread(pid: number): string {
   const threads = readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}`);
   const named = threads.find((one) => readFileSync(`${one}/comm`, "latin1") === "rutile-store\n");

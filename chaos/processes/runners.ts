@@ -148,7 +148,7 @@ const NODE: readonly Runner[] = [
         : [],
   },
   {
-    // TAP, which `node --test` prints up to Node 22.
+    // TAP, as from `node --test --test-reporter=tap`.
     pattern: /^\s*not ok \d+ (?:- )?(?!.*# (?:todo|skip))(.+)/i,
     read([, name = ""], lines, index) {
       const body = until(lines, index, /^\s*(\.\.\.$|(not )?ok \d|stack:|code:|# )|^\S/);

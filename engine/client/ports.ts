@@ -86,8 +86,8 @@ export interface Observer {
 
 /** Tells the code that the body of a transaction runs from code that runs concurrently. */
 export interface BodyTracker {
-  /** `work` calls `body`, the program's function. */
-  run<T>(client: object, body: object, work: () => Promise<T>): Promise<T>;
+  /** `work` calls the program's function. */
+  run<T>(client: object, work: () => Promise<T>): Promise<T>;
   /** Whether the caller was started by `work` of this client that has not ended. */
   isInside(client: object): boolean;
 }

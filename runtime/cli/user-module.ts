@@ -8,19 +8,12 @@ export async function importUserModule(path: string): Promise<Readonly<Record<st
   const url = pathToFileURL(path).href;
   providePackage(url);
   return (await import(url).catch((error: unknown) => {
-    // Node.js 20 reports the error of an imported CommonJS module a second time, with status 1.
-    process.on("unhandledRejection", (reason) => {
-      if (reason !== error) throw reason;
-    });
     throw error instanceof Error ? new Error(describe(error, path, url), { cause: error }) : error;
   })) as Readonly<Record<string, unknown>>;
 }
 
 function describe(error: NodeJS.ErrnoException, path: string, url: string): string {
   const { code, message } = error;
-  if (code === "ERR_UNKNOWN_FILE_EXTENSION") {
-    return `Node.js ${process.version} cannot import TypeScript; install tsx and set NODE_OPTIONS="--import tsx", compile the file, or use .mjs`;
-  }
   if (message.startsWith("Cannot find package 'rutile'")) {
     return "cannot find the package rutile: install it in the file's project";
   }
@@ -36,6 +29,7 @@ function describe(error: NodeJS.ErrnoException, path: string, url: string): stri
       : error.stack?.split("\n")[1]?.split(`${url}:`)[1]?.split(":")[0];
   const text = line === undefined ? message : `line ${line}: ${message}`;
   const needsCompiler =
+    code === "ERR_UNKNOWN_FILE_EXTENSION" ||
     code === "ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX" ||
     (code === "ERR_MODULE_NOT_FOUND" && /\.[cm]?ts$/.test(path) && message.includes("find module"));
   return needsCompiler

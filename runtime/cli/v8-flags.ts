@@ -6,6 +6,8 @@ import { collectBuffers, garbageCollector } from "../jobs/buffer-gc.ts";
 const START_UP_MS = 5000;
 const AMPLE_LIMIT_BYTES = 1 << 30;
 const LEAST_SLACK_BYTES = 64 << 20;
+/** V8 prints an error for a flag that it lacks, so a later Node does not get the volatile ones. */
+const IS_KNOWN_V8 = process.version.startsWith("v26.");
 
 /**
  * The request path has about a thousand hot functions. With V8's default budget for inlining, their
@@ -17,20 +19,13 @@ export function limitInlining(): void {
   setFlagsFromString("--max-inlined-bytecode-size-cumulative=200");
 }
 
-/** By Node's major version. Node 20 lacks Maglev, the tier that follows baseline code. */
-const EARLY_FLAGS: Readonly<Record<string, readonly string[]>> = {
-  20: ["--interrupt-budget=20000", "--ticks-before-optimization=1"],
-  24: ["--invocation-count-for-maglev=40"],
-};
-
 /**
  * Under a light load, much of the request path would stay baseline code for minutes. The delay
  * leaves out start-up code.
  */
 export function optimiseEarly(): void {
-  const flags = EARLY_FLAGS[process.versions.node.split(".")[0]!];
-  if (flags === undefined || isFlagGiven(/interrupt-budget|ticks-before|invocation-count/)) return;
-  setTimeout(() => flags.forEach((flag) => setFlagsFromString(flag)), START_UP_MS).unref();
+  if (!IS_KNOWN_V8 || isFlagGiven(/invocation-count/)) return;
+  setTimeout(() => setFlagsFromString("--invocation-count-for-maglev=40"), START_UP_MS).unref();
 }
 
 /**
@@ -44,13 +39,12 @@ export function keepHiddenClasses(): void {
 
 /**
  * Has V8 count buffers as heap, if it can. Otherwise each 64 MiB of log entries and memtables start
- * a full collection, whatever the memory limit. V8 prints an error for a flag that it lacks.
+ * a full collection, whatever the memory limit.
  */
 function countBuffers(limitBytes: number): boolean {
   // Counted buffers have a ceiling of twice the heap, above which V8 collects without a pause.
   if (limitBytes > getHeapStatistics().heap_size_limit) return false;
-  if (!/^v2[456]\./.test(process.version) || isFlagGiven(/no-?external-memory-accounted/))
-    return false;
+  if (!IS_KNOWN_V8 || isFlagGiven(/no-?external-memory-accounted/)) return false;
   setFlagsFromString("--external-memory-accounted-in-global-limit");
   return true;
 }
@@ -65,7 +59,7 @@ export function limitGarbage(limitBytes: number): void {
   setHeapGrowth(() =>
     countedGrowthPercent(limitBytes, oldBytes() + getHeapStatistics().external_memory),
   );
-  // In these versions a young collection ends the marking of a full one at once, and V8 then drops
+  // In Node 26 a young collection ends the marking of a full one at once, and V8 then drops
   // the hidden classes whose constructors it has not reached. So one is forced only if buffers grow
   // faster than V8 marks, and the limit has no room for that.
   if (limitBytes < AMPLE_LIMIT_BYTES)

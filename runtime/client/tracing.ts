@@ -71,7 +71,6 @@ export const observer: Observer = {
   useSignal(signal) {
     if (!(signal instanceof EventTarget)) return;
     try {
-      // With 0, which also means no limit, `getMaxListeners` throws in Node 20.
       events.setMaxListeners(Infinity, signal);
     } catch {
       // The `EventTarget` of an emulated DOM has no limit.

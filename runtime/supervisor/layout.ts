@@ -153,7 +153,7 @@ function deviceOf(directory: string): number {
   return statSync(path).dev;
 }
 
-/** Node 20 does not count a container's CPU quota. */
+/** Under cgroup v1, `availableParallelism` can miss a container's CPU quota. */
 function usableCores(): number {
   const read = (file: string): string =>
     attempt(() => readFileSync(`/sys/fs/cgroup/${file}`, "latin1")) ?? "";

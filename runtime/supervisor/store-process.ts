@@ -104,8 +104,7 @@ export class StoreProcess {
     if (this.state !== "running") return undefined;
     let pending = this.#pages.get(target);
     if (pending === undefined) {
-      let resolve: (page: Page | undefined) => void;
-      const page = new Promise<Page | undefined>((given) => (resolve = given));
+      const { promise: page, resolve } = Promise.withResolvers<Page | undefined>();
       const timer = setTimeout(() => resolve(undefined), PAGE_TIMEOUT_MS).unref();
       const answer = (reply?: Page): void => {
         clearTimeout(timer);

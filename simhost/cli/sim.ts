@@ -12,7 +12,6 @@ import { printableLines } from "../../runtime/printable.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { readLines } from "./lines.ts";
 import { addCommands, main } from "./commands.ts";
-import { compileQuickly } from "./compiler-flags.ts";
 import { COVERAGE_FLAG, PATIENT, startWorkers, WORKER } from "./workers.ts";
 import { tinted, wantsColour } from "../../runtime/cli/tint.ts";
 import { hostFor, loadScenario } from "../scenarios/load.ts";
@@ -65,7 +64,6 @@ const HOST: Host = {
 
 /** Runs `rutile sim` with the arguments behind `sim`; sets the exit status of the process. */
 export async function sim(argv: readonly string[]): Promise<void> {
-  compileQuickly();
   process.exitCode = await main(argv, NAMED_SCENARIOS, HOST);
 }
 

@@ -9,7 +9,7 @@ import timers, * as timersExports from "node:timers";
 import promised, * as promisedExports from "node:timers/promises";
 
 /** A kind of intercepted call. */
-export type Matter = "clock" | "timer" | "clearing" | "chance" | "network" | "microtask";
+export type Matter = "clock" | "timer" | "clearing" | "chance" | "network";
 
 export type Callable = (...args: never[]) => unknown;
 
@@ -38,7 +38,6 @@ const CALLS: readonly (readonly [Matter, prefix: string, owner: object, keys: st
   ["chance", "Math.", Math, ["random"]],
   ["chance", "crypto.", crypto, ["randomUUID", "getRandomValues"]],
   ["chance", "crypto.", nodeCrypto, DRAWS],
-  ["microtask", "", globalThis, ["queueMicrotask"]],
   ["network", "", globalThis, ["fetch"]],
 ];
 

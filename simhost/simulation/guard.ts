@@ -32,7 +32,7 @@ import { simulated } from "./virtual.ts";
 export type Ambient = "refuse" | "simulate";
 
 /** The deterministic alternatives. */
-const HINTS: Readonly<Record<Exclude<Matter, "clearing" | "microtask">, string>> = {
+const HINTS: Readonly<Record<Exclude<Matter, "clearing">, string>> = {
   clock: 'use nowMs() instead, or set the option ambient: "simulate"',
   timer: 'use sleep() instead, or set the option ambient: "simulate"',
   chance: 'use random() instead, or set the option ambient: "simulate"',
@@ -227,8 +227,6 @@ export class Guard implements Watch {
     original?: Callable,
   ): Callable | undefined {
     if (!guards.has(this)) return undefined;
-    // Node.js 20 leaves a microtask's context before it reports the microtask's error.
-    if (matter === "microtask") return (act: () => void) => void Promise.resolve().then(act);
     if (matter === "network" && !isRealFetch(original!))
       return (...args) => callMock(process, original!, args);
     // MSW and nock use timers and random ids.

@@ -36,9 +36,6 @@ const begun = new Map<number, Begun>();
 let back: Begun | undefined;
 const watching = new Set<Turns>();
 
-/** Promises are of no interest here. Releases of Node.js without this option report them anyway. */
-const WITHOUT_PROMISES = { trackPromises: false };
-
 const isTimer = (type: string): boolean => type === "Timeout" || type === "Immediate";
 const isTimerOfMock = ({ isInMock = false }: Inside, call: Caller): boolean =>
   (isInMock || call.isHttpMock) && /set(?:Timeout|Immediate)/.test(call.called);
@@ -61,9 +58,9 @@ function computationsOfCaller(): Computation[] | undefined {
 }
 
 const hook = createHook({
-  ...WITHOUT_PROMISES,
+  trackPromises: false,
   init(id, type, trigger, resource) {
-    if (type === "PROMISE" || isInner(resource)) return;
+    if (isInner(resource)) return;
     const here = inside.getStore();
     if (here === undefined || interceptComputation(type, resource, computationsOfCaller)) return;
     // A virtual timeout could end the wait for the answer, and the run would pass.
@@ -87,7 +84,7 @@ const isInner = (resource: object): boolean =>
   types.isPromise(resource) ||
   resource instanceof AsyncResource ||
   isHttpParser(resource) ||
-  // Node does not export the class of ticks, and in older releases they are plain objects.
+  // Node does not export the class of ticks, and in Node 26.1 they are plain objects.
   resource.constructor?.name === "TickObject" ||
   resource.constructor?.name === "Object";
 

@@ -97,14 +97,6 @@ const nestedPut = (client: TxnClient): Promise<unknown> =>
     "misuse",
   );
 
-test("a function is checked however often others have run", async () => {
-  const { client, close } = await open(":memory:");
-  await Promise.all(
-    Array.from({ length: 1001 }, () => client.transaction(() => Promise.resolve())),
-  );
-  await nestedPut(client).finally(close);
-});
-
 test("embedded and simulated clients refuse it too", async () => {
   const { client, close } = await open(":memory:");
   await nestedPut(client).finally(close);

@@ -1,5 +1,4 @@
 import { tmpdir } from "node:os";
-import { statfsSync } from "node:fs";
 import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { spaceAt } from "../../runtime/files/space.ts";
@@ -16,23 +15,22 @@ test("blocks are counted in frsize, whatever the preferred size of a transfer", 
     fc.integer({ min: 1 }),
     fc.nat(),
     (bsize, frsize, blocks, bavail) => {
-      const space = spaceAt(tmpdir(), { type: 0, bsize, frsize, blocks, bavail });
+      const space = spaceAt(tmpdir(), { bsize, frsize, blocks, bavail });
       assert.equal(space, { capacity: blocks * frsize, free: bavail * frsize });
     },
   );
   await fc.assert(counts);
 });
 
-test("without frsize, a large bsize does not inflate the space", () => {
+test("without frsize, a large bsize is not taken for the unit, and the size counts as unknown", () => {
   needsLinux("two block sizes");
-  const { type, bsize, blocks, bavail } = statfsSync(tmpdir());
-  const stats = { type, bsize, blocks, bavail };
-  assert.equal(spaceAt(tmpdir(), { ...stats, bsize: 256 * bsize }), spaceAt(tmpdir(), stats));
+  const space = spaceAt(tmpdir(), { bsize: 1 << 20, blocks: 2, bavail: 1 });
+  assert.equal(space, spaceAt(tmpdir(), { bsize: 4096, blocks: 0, bavail: 0 }));
 });
 
 test("a file system of 8 EiB, or without a size, counts as 4 PiB, and a full one stays full", () => {
   const spaceOf = (blocks: number, bavail: number) =>
-    Object.values(spaceAt(tmpdir(), { type: 0, bsize: 4096, blocks, bavail }));
+    Object.values(spaceAt(tmpdir(), { bsize: 4096, blocks, bavail }));
   assert.equal(spaceOf(2 ** 51, 2 ** 51 - 1), [2 ** 52, 2 ** 52]);
   assert.equal(spaceOf(0, 0), [2 ** 52, 2 ** 52]);
   assert.equal(spaceOf(2 ** 51, 0), [2 ** 52, 0]);

@@ -44,8 +44,6 @@ test("a backup and a restore work without SharedArrayBuffer", () => {
 
 function backUpAfter(statement: string): void {
   const program = `
-    // Node 24 needs it to load this module.
-    await import("node:fs");
     ${statement};
     const [url, path] = process.argv.slice(1);
     const { open, restore } = await import(url);

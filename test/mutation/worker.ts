@@ -1,9 +1,9 @@
 /**
  * A process that runs seeds on the instrumented engine, with any of its bugs on. It must not import
- * the engine before its loader is registered.
+ * the engine before its modules are replaced.
  */
-import { register } from "node:module";
 import { setImmediate as drain } from "node:timers/promises";
+import { replaceModules } from "../planted/replace-modules.ts";
 import { SWITCH } from "../planted/switches.ts";
 import { Probes, PROBES } from "./probes.ts";
 
@@ -48,7 +48,7 @@ async function serve({ sources, count }: Setup): Promise<void> {
   let probes = new Probes(count, []);
   Reflect.set(globalThis, PROBES, probes);
   Reflect.set(globalThis, SWITCH, (index: string) => probes.isOn(Number(index)));
-  register("./loader.js", import.meta.url, { data: sources });
+  replaceModules(sources);
   const { NAMED_SCENARIOS } = await import("../../scenarios/index.ts");
   const { byName } = await import("../../sim/runs/scenario.ts");
   const { runSeed } = await import("../../sim/run.ts");

@@ -10,7 +10,6 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { compileQuickly } from "../../simhost/cli/compiler-flags.ts";
 import { type Smoke, SMOKES } from "../sim/smoke.ts";
 import { inChromium } from "./chromium.ts";
 import { underNode } from "./node.ts";
@@ -33,7 +32,6 @@ const shareOf = (place: number): readonly Smoke[] =>
 let passed = 0;
 let failed = 0;
 let skipped = 0;
-compileQuickly();
 const here = await inThisProcess(SMOKES);
 const folder = mkdtempSync(join(tmpdir(), "rutile-nodes-"));
 try {

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import type { Recording } from "../../sim/base/trace/trace.ts";
-import { testFlags } from "../flags.ts";
+import { TEST_FLAGS } from "../flags.ts";
 import type { Smoke } from "../sim/smoke.ts";
 import { nameOf, type Place } from "./place.ts";
 
@@ -13,7 +13,7 @@ const MOST_BYTES = 1 << 28;
 /** `binary` is that version's program. */
 export function underNode(version: string, binary: string, smokes: readonly Smoke[]): Place {
   const run = (args: readonly string[]): string =>
-    execFileSync(binary, [...testFlags(version), SCRIPT, ...args], {
+    execFileSync(binary, [...TEST_FLAGS, SCRIPT, ...args], {
       encoding: "utf8",
       maxBuffer: MOST_BYTES,
     });

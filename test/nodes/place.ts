@@ -4,7 +4,7 @@ import type { Recording } from "../../sim/base/trace/trace.ts";
 import type { Smoke } from "../sim/smoke.ts";
 
 export interface Place {
-  /** A phrase such as "under v24.9.0" or "in Chromium 140". */
+  /** A phrase such as "under v26.1.0" or "in Chromium 140". */
   readonly name: string;
   /** The trace of each smoke seed, by the name that `nameOf` gives it. */
   traces(): Promise<ReadonlyMap<string, string>>;

@@ -1,7 +1,7 @@
 /** Processes whose engine has planted bugs. Bugs that have a switch share them. */
 import { join } from "node:path";
 import type { ScheduleFile } from "../../sim/runs/schedule-file.ts";
-import { testFlags } from "../flags.ts";
+import { TEST_FLAGS } from "../flags.ts";
 import type { PlantedBug } from "./bug.ts";
 import { type Helper, startHelper } from "./child.ts";
 import { editedCode, originalCode } from "./plant.ts";
@@ -25,7 +25,7 @@ interface Engine {
 }
 
 async function startEngine(root: string, files: Files): Promise<Engine> {
-  const flags = [...testFlags(), "--experimental-vm-modules", "--no-warnings"];
+  const flags = [...TEST_FLAGS, "--experimental-vm-modules", "--no-warnings"];
   const helper = startHelper<object, unknown>(join(root, "dist/test/planted/with-edits.js"), flags);
   const load: Load = new Map([...files].map(([file, code]) => [join(root, file), code]));
   return { helper, askedEarly: (await helper.ask(load)) as ReadonlySet<string> };

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { testFlags } from "../flags.ts";
+import { TEST_FLAGS } from "../flags.ts";
 import type { PlantedBug } from "./bug.ts";
 import { editedCode } from "./plant.ts";
 
@@ -222,7 +222,7 @@ export const UNIT_TESTS: ReadonlyMap<string, UnitTest> = new Map(
 export async function runUnitTest(root: string, bug: PlantedBug): Promise<string | undefined> {
   const [file, title] = UNIT_TESTS.get(bug.id)!;
   const hook = join(root, "dist/test/planted/edits-hook.js");
-  const args = [...testFlags(), "--import", hook, "dist/test/main.js", `${file}.test`];
+  const args = [...TEST_FLAGS, "--import", hook, "dist/test/main.js", `${file}.test`];
   const child = spawn(process.execPath, args, {
     cwd: root,
     // Not every seed of a property test shows its bug.

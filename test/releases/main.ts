@@ -14,7 +14,7 @@ import {
   resolveCommit,
 } from "../../bench/released.ts";
 import { whole } from "../../runtime/cli/numbers.ts";
-import { testFlags } from "../flags.ts";
+import { TEST_FLAGS } from "../flags.ts";
 import { correctionOf } from "./corrections.ts";
 import { type Difference, differences, type Transcript } from "./transcript.ts";
 
@@ -53,7 +53,7 @@ const readJson = (path: string): unknown => JSON.parse(readFileSync(path, "utf8"
 function record(cli: string, parent: string): Record<string, Transcript> {
   const directory = mkdtempSync(join(parent, "build-"));
   const args = [RECORD, cli, directory, flags.seed, String(flags.size), ...(flags.only ?? [])];
-  const { status } = spawnSync(process.execPath, [...testFlags(), "--no-warnings", ...args], {
+  const { status } = spawnSync(process.execPath, [...TEST_FLAGS, "--no-warnings", ...args], {
     stdio: ["ignore", "inherit", "inherit"],
     timeout: TIME_LIMIT_MS * flags.size,
   });

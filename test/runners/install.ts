@@ -9,10 +9,7 @@ import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node
 import { delimiter, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** npm 12 needs Node 22. */
-export const NPM_VERSIONS: readonly string[] = process.versions.node.startsWith("20.")
-  ? ["10", "11"]
-  : ["10", "11", "12"];
+export const NPM_VERSIONS: readonly string[] = ["11", "12"];
 
 const BUILD = `
 import { mkdirSync, writeFileSync } from "node:fs";

@@ -35,14 +35,13 @@ const MAX_BYTES = 15e6;
 const TSC = "node_modules/typescript/bin/tsc";
 
 const PACKAGES = [
-  "@types/node@20.19.9",
+  "@types/node@26.6.13",
   "esbuild@0.28.2",
   "@types/react@19.3.4",
   "fast-check@4.10.2",
   "hono@4.13.28",
   "jest@30.5.2",
-  // MSW 3 needs Node 22.
-  process.versions.node.startsWith("20.") ? "msw@2.15.0" : "msw@3.0.13",
+  "msw@3.0.13",
   "next@16.5.3",
   "nock@14.0.17",
   "react@19.3.1",

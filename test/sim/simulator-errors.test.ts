@@ -65,16 +65,15 @@ test("an exception of the engine or the client library is still a violation", as
 });
 
 test("the bundle, which has no paths of modules, tells the two apart too", () => {
-  const moduleOf = (code: string): string => `data:text/javascript,${encodeURIComponent(code)}`;
   const outputIfThrows = (name: string): string => {
-    const hook = moduleOf(`export async function load(url, context, next) {
-      const loaded = await next(url, context);
+    const hook = `(url, context, next) => {
+      const loaded = next(url, context);
       if (!url.includes("/bundle/")) return loaded;
       const source = String(loaded.source).replace(/^function ${name}[(].*{$/m, "$& null.broken;");
       return { ...loaded, source };
-    }`);
+    }`;
     const bundled = new URL("../../runtime/bundle/sim.js", import.meta.url);
-    const program = `(await import("node:module")).register(${JSON.stringify(hook)});
+    const program = `(await import("node:module")).registerHooks({ load: ${hook} });
       await (await import(${JSON.stringify(bundled)})).sim(["bank"]);`;
     const { stdout, stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", program]);
     return `${String(stdout)}${String(stderr)}`;

@@ -234,7 +234,7 @@ export class TxnClient {
     const bodies = ports.observer?.bodies;
     if (bodies === undefined || typeof body !== "function") return body;
     const mayOnlyRead = isNested(ports, this, options);
-    return (t) => bodies.run(this, body, () => body(mayOnlyRead ? Transaction.markAsNested(t) : t));
+    return (t) => bodies.run(this, () => body(mayOnlyRead ? Transaction.markAsNested(t) : t));
   }
 
   #refuseIfNested(options: RetryOptions): void {

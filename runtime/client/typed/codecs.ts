@@ -37,7 +37,7 @@ export interface Codecs {
 
 /** False for a string with half of a surrogate pair, which UTF-8 cannot hold. */
 export const isText = (value: unknown): value is string =>
-  typeof value === "string" && (value as string & { isWellFormed(): boolean }).isWellFormed();
+  typeof value === "string" && value.isWellFormed();
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });

@@ -79,8 +79,7 @@ async function startOwner(
   wanted: Promise<RoleEnd> | undefined,
   release: () => void,
 ): Promise<Role | Obstacle> {
-  let end!: (cause: RoleEnd) => void;
-  const ended = new Promise<RoleEnd>((resolve) => (end = resolve));
+  const { promise: ended, resolve: end } = Promise.withResolvers<RoleEnd>();
   void wanted?.then(end);
   const nodes = await startNodes({ ...options, failed: (cause) => end({ type: "failed", cause }) });
   if (typeof nodes === "string") return obstacleOf(nodes);

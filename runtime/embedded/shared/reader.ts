@@ -17,8 +17,7 @@ export async function becomeReader(options: NodesOptions): Promise<Role | Obstac
   if (detail !== undefined) return { type: "in_use", detail, isShared: true };
   // An owner locks the directory itself before it touches the folders.
   const hasHadOwner = (): boolean => entriesOf(directory) !== before;
-  let end!: (cause: RoleEnd) => void;
-  const ended = new Promise<RoleEnd>((resolve) => (end = resolve));
+  const { promise: ended, resolve: end } = Promise.withResolvers<RoleEnd>();
   const failed = (cause: string): void =>
     end(isChange(cause) && hasHadOwner() ? { type: "lost" } : { type: "failed", cause });
   const nodes = await startNodes({ ...options, readOnly: true, failed });

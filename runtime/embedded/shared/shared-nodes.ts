@@ -72,8 +72,8 @@ export class SharedNodes implements Nodes {
   readonly #unstored = new UnstoredCalls();
   readonly #seen = new Set<string>();
   readonly #warned = new Set<string>();
-  readonly #opened = deferred();
-  readonly #ended = deferred();
+  readonly #opened = Promise.withResolvers<void>();
+  readonly #ended = Promise.withResolvers<void>();
   #state!: ownership.State;
   /** Shortens the effect in progress. */
   #aborting = new AbortController();
@@ -263,16 +263,4 @@ export class SharedNodes implements Nodes {
     log("warn", message, fields);
     warn(`${directory}: ${message} (${detail})`);
   }
-}
-
-interface Deferred {
-  readonly promise: Promise<void>;
-  readonly resolve: () => void;
-  readonly reject: (error: Error) => void;
-}
-
-function deferred(): Deferred {
-  let settle!: Omit<Deferred, "promise">;
-  const promise = new Promise<void>((resolve, reject) => (settle = { resolve, reject }));
-  return { promise, ...settle };
 }

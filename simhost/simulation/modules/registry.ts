@@ -2,7 +2,6 @@
  * The modules of one process, from its start until its crash. Only Node's modules, native add-ons
  * and Rutile itself are the same for all processes.
  */
-import asyncHooks, { AsyncLocalStorage } from "node:async_hooks";
 import Module, { createRequire } from "node:module";
 import { dirname, isAbsolute } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -30,7 +29,6 @@ export class ModuleRegistry {
   /** The values of the option `shared`, by the ids of their modules. */
   readonly #shared = new Map<string, object>();
   readonly #globals = createGlobals();
-  readonly #storages: AsyncLocalStorage<unknown>[] = [];
 
   async import(specifier: string, importer: string): Promise<Namespace> {
     const instance = this.#instanceOf(specifier, importer, "import");
@@ -60,7 +58,6 @@ export class ModuleRegistry {
     this.#instances.clear();
     this.#shared.clear();
     for (const key of Reflect.ownKeys(this.#globals)) Reflect.deleteProperty(this.#globals, key);
-    for (const storage of this.#storages.splice(0)) storage.disable();
   }
 
   get process(): NodeJS.Process | undefined {
@@ -87,8 +84,6 @@ export class ModuleRegistry {
         return embedded;
       case "node:process":
         return this.process ?? process;
-      case "node:async_hooks":
-        return { ...asyncHooks, AsyncLocalStorage: trackedStorage(this.#storages) };
       case "node:module": {
         const own = (base: string | URL): object =>
           this.#requireFor(String(base).startsWith("file:") ? fileURLToPath(base) : String(base));
@@ -187,15 +182,4 @@ function requiredOf(namespace: Namespace): unknown {
     (name) => name in exports || ["default", "module.exports"].includes(name),
   );
   return isCommonJs ? namespace["default"] : namespace;
-}
-
-/** Before Node 24, each storage that was ever used slows down all promises until it is disabled. */
-function trackedStorage(storages: AsyncLocalStorage<unknown>[]): typeof AsyncLocalStorage {
-  return new Proxy(AsyncLocalStorage, {
-    construct(target, args, newTarget) {
-      const storage = Reflect.construct(target, args, newTarget) as AsyncLocalStorage<unknown>;
-      storages.push(storage);
-      return storage;
-    },
-  });
 }

@@ -1,6 +1,6 @@
 /**
- * Finds the file of a specifier. Node 20 cannot resolve an import on behalf of another file, so
- * esbuild does that. It also knows TypeScript's extensions and the `paths` of a `tsconfig.json`.
+ * Finds the file of a specifier. Node needs a flag to resolve an import on behalf of another file,
+ * so esbuild does that. It also knows TypeScript's extensions and the `paths` of a `tsconfig.json`.
  */
 import { realpathSync, statSync } from "node:fs";
 import { createRequire, isBuiltin } from "node:module";
@@ -74,7 +74,7 @@ function findWithEsbuild(
       // In packages, esbuild tries no extension unless one of them has the loader `js`.
       loader: { ...Object.fromEntries(extensions.map((one) => [one, "empty"])), ".unused": "js" },
       resolveExtensions: [...EXTENSIONS, ".unused"],
-      conditions: process.features.require_module ? ["module-sync"] : [],
+      conditions: ["module-sync"],
     });
     const [found] = metafile.inputs["<stdin>"]!.imports;
     return found === undefined || found.external === true ? undefined : resolve(folder, found.path);

@@ -13,7 +13,7 @@ export const NO_CAMPAIGNS: CampaignHost = {
     begun: "2031-05-07T09:30:00.000Z",
     release: "1.2.3",
     commit: "ab",
-    node: "v24",
+    node: "v26",
   }),
   open: (directory) => ({ ok: false, problem: `cannot use ${directory}: no disk` }),
   openReports: (directory) => ({ ok: false, problem: `cannot use ${directory}: no disk` }),
