@@ -186,7 +186,7 @@ class ClientCall<Request, Response> implements ClientStream<Request> {
     const stream = session.http2.request(headers);
     this.#stream = stream;
     stream.on("response", (answer) => this.#onHeaders(answer));
-    stream.on("trailers", (trailers) => this.#onTrailers(trailers as IncomingHttpHeaders));
+    stream.on("trailers", (trailers) => this.#onTrailers(trailers));
     stream.on("data", (chunk: Buffer) => this.#onData(chunk));
     stream.on("error", (error) => {
       // Node wraps the error of a failed connect.

@@ -6,11 +6,14 @@ export function elementsOf(xml: Buffer | string, name: string): string[] {
   const texts: string[] = [];
   let text = "";
   const parser = new SAXParser(true);
-  // S3 lists keys with characters that XML 1.0 forbids.
-  parser.onerror = () => void parser.resume();
-  parser.onopentag = () => (text = "");
-  parser.ontext = parser.oncdata = (chunk) => (text += chunk);
-  parser.onclosetag = (closed) => void (closed === name && texts.push(text));
-  parser.write(xml.toString());
+  const handlers: Partial<typeof parser> = {
+    // S3 lists keys with characters that XML 1.0 forbids.
+    onerror: () => void parser.resume(),
+    onopentag: () => (text = ""),
+    ontext: (chunk) => (text += chunk),
+    oncdata: (chunk) => (text += chunk),
+    onclosetag: (closed) => void (closed === name && texts.push(text)),
+  };
+  Object.assign(parser, handlers).write(xml.toString());
   return texts;
 }
