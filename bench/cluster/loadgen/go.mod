@@ -1,6 +1,6 @@
 module rutile.bench/loadgen
 
-go 1.25.8
+go 1.27
 
 require (
 	github.com/pingcap/kvproto v0.0.0-20260622063236-b41e86365ce0
@@ -8,7 +8,7 @@ require (
 	github.com/tikv/client-go/v2 v2.0.8-0.20260403030309-a888f4238c9b
 	go.etcd.io/etcd/api/v3 v3.5.10
 	go.etcd.io/etcd/client/v3 v3.5.10
-	go.uber.org/zap v1.26.0
+	go.uber.org/zap v1.28.0
 	google.golang.org/grpc v1.75.1
 )
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc64"
+	"slices"
 	"strings"
 	"time"
 
@@ -76,7 +77,7 @@ func (t *tenant) fill(ctx context.Context, name string) (err error) {
 	if t.txn, err = txnkv.NewClient(strings.Split(endpoints, ","), keyspaceOptions(name)...); err != nil {
 		return err
 	}
-	for i := 0; i < 600; i++ {
+	for i := range 600 {
 		t.keys = append(t.keys, []byte(fmt.Sprintf("session/with/a/long/prefix/%04d", i)))
 		t.rawValues = append(t.rawValues, []byte(fmt.Sprintf("raw %s %4000d", name, i)))
 		t.txnValues = append(t.txnValues, []byte(fmt.Sprintf("txn %s %300d", name, i)))
@@ -118,8 +119,8 @@ func (t *tenant) verify(ctx context.Context) error {
 }
 
 func ascending(descending [][]byte) (items [][]byte) {
-	for i := len(descending) - 1; i >= 0; i-- {
-		items = append(items, descending[i])
+	for _, item := range slices.Backward(descending) {
+		items = append(items, item)
 	}
 	return items
 }

@@ -1,12 +1,12 @@
 module rutile.test/clients
 
-go 1.25.8
+go 1.27
 
 require (
 	github.com/pingcap/kvproto v0.0.0-20260622063236-b41e86365ce0
 	github.com/pingcap/log v1.1.1-0.20221110025148-ca232912c9f3
 	github.com/tikv/client-go/v2 v2.0.8-0.20260403030309-a888f4238c9b
-	go.uber.org/zap v1.26.0
+	go.uber.org/zap v1.28.0
 )
 
 require (
