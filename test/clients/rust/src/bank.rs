@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use rand::Rng;
+use rand::random_range;
 use tikv_client::{Error, Key, Timestamp, Transaction, TransactionClient};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -129,7 +129,7 @@ impl Clerk {
     /// True if it was acknowledged. An error is one of the bank itself.
     async fn transfer(&self, count: usize) -> Result<bool> {
         let (from, to) = self.accounts();
-        let amount = rand::thread_rng().gen_range(1..=10);
+        let amount = random_range(1..=10);
         let branch = &from[.."bank/0".len()];
         let ledger = format!("{branch}/ledger/{}/{count:06}", self.number);
         let line = format!("{from},{to},{amount}");
@@ -150,7 +150,7 @@ impl Clerk {
         if word == "refused" {
             let _ = timeout(PATIENCE, txn.rollback()).await;
         }
-        if word == "acknowledged" && count % 10 == 0 {
+        if word == "acknowledged" && count.is_multiple_of(10) {
             self.confirm(ledger).await?;
         }
         Ok(word == "acknowledged")
@@ -160,11 +160,10 @@ impl Clerk {
     /// one here, as `cleanup_locks` asks each region for the secondary keys' locks, and takes one
     /// region's locks for a commit though another has answered that there is none.
     fn accounts(&self) -> (String, String) {
-        let mut random = rand::thread_rng();
-        let mut draw = || {
+        let draw = || {
             (
-                random.gen_range(0..BRANCHES),
-                random.gen_range(0..ACCOUNTS_OF_BRANCH),
+                random_range(0..BRANCHES),
+                random_range(0..ACCOUNTS_OF_BRANCH),
             )
         };
         let (from, mut to) = (draw(), draw());
