@@ -17,14 +17,17 @@ const MODES = [
 ];
 
 /** The client ignores errors, so leaders and regions of `cluster` must not change meanwhile. */
-export async function followWithJava(cluster: Cluster, classPath: string): Promise<void> {
+export async function followWithJava(
+  cluster: Cluster,
+  jvmOptions: readonly string[],
+): Promise<void> {
   // It throws on a region whose start key is empty.
   await splitAt(cluster, ["feed/", "feed/m", "feed0"].map(Key), false);
   const { client, close } = connectTxn(cluster.endpoints);
   await write(client, 0);
   const checkpoint = await client.timestamp();
   const expected = [...(await write(client, 1)), ...(await write(client, 2))];
-  const args = ["-cp", classPath, "rutile.Feed", cluster.endpoints, "feed/", "feed0"];
+  const args = [...jvmOptions, "rutile.Feed", cluster.endpoints, "feed/", "feed0"];
   const java = spawn("java", [...args, String(checkpoint)], {
     stdio: ["ignore", "pipe", "inherit"],
   });

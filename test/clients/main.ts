@@ -49,10 +49,10 @@ tally.end();
 
 async function runChangeFeed(name: string): Promise<void> {
   if (!isWanted(name)) return;
-  const classPath = await buildJava("java-cdc");
-  if (classPath === undefined) return tally.skipped(name, NO_JAVA);
+  const options = await buildJava("java-cdc");
+  if (options === undefined) return tally.skipped(name, NO_JAVA);
   await tally.check(`${name}: gets every commit of its range, before its resolved ts`, () =>
-    withCluster({ pds: 1, stores: 1 }, (cluster) => followWithJava(cluster, classPath)),
+    withCluster({ pds: 1, stores: 1 }, (cluster) => followWithJava(cluster, options)),
   );
 }
 

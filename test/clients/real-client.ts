@@ -47,6 +47,8 @@ const COMMIT_MODES = LOCKING.flatMap((one) => [one, `${one}-async`, `${one}-one-
  */
 const QUICK_GO_BUILD = ["-gcflags=all=-N -l -dwarf=false", "-ldflags=-s -w"];
 const QUICK_JVM = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
+/** The Netty in TiKV's Java clients uses `sun.misc.Unsafe`, of which the JVM would warn. */
+const ALLOW_UNSAFE = "--sun-misc-unsafe-memory-access=allow";
 
 /** A client, or why this machine cannot run it. */
 export type Found =
@@ -147,9 +149,9 @@ async function pythonClient(name: string): Promise<Found> {
 }
 
 async function javaClient(name: string): Promise<Found> {
-  const path = await buildJava("java");
-  if (path === undefined) return { name, missing: NO_JAVA };
-  const args = [...QUICK_JVM, "-cp", path, "rutile.Main"];
+  const options = await buildJava("java");
+  if (options === undefined) return { name, missing: NO_JAVA };
+  const args = [...options, "rutile.Main"];
   return {
     name,
     client: {
@@ -165,10 +167,11 @@ async function javaClient(name: string): Promise<Found> {
   };
 }
 
-export const NO_JAVA = "no JDK 17 with Maven on this machine";
+const JAVA_RELEASE = 25;
+export const NO_JAVA: string = `no JDK ${JAVA_RELEASE} with Maven on this machine`;
 
-/** Returns the class path of the project in `folder`; undefined without Java. */
-export async function buildJava(folder: string): Promise<string | undefined> {
+/** Returns the options of `java` that run the project in `folder`; undefined without Java. */
+export async function buildJava(folder: string): Promise<string[] | undefined> {
   if (!(await hasJava())) return undefined;
   const directory = join(root, "test", "clients", folder);
   await exec("mvn", ["--quiet", "--batch-mode", "compile"], {
@@ -176,14 +179,15 @@ export async function buildJava(folder: string): Promise<string | undefined> {
     env: { ...process.env, MAVEN_OPTS: [process.env["MAVEN_OPTS"] ?? "", ...QUICK_JVM].join(" ") },
   });
   const built = join(root, "dist", folder);
-  return [join(built, "classes"), join(built, "dependency", "*")].join(delimiter);
+  const classPath = [join(built, "classes"), join(built, "dependency", "*")].join(delimiter);
+  return [...QUICK_JVM, ALLOW_UNSAFE, "-cp", classPath];
 }
 
 async function hasJava(): Promise<boolean> {
   try {
     await exec("mvn", ["--version"]);
     const { stdout } = await exec("javac", ["--version"]);
-    return Number(/\d+/.exec(stdout)?.[0]) >= 17;
+    return Number(/\d+/.exec(stdout)?.[0]) >= JAVA_RELEASE;
   } catch {
     return false;
   }

@@ -170,7 +170,7 @@ final class Operations {
     try {
       client.compareAndSet(key, Optional.of(bytes(from)), bytes(to));
       return true;
-    } catch (RawCASConflictException conflict) {
+    } catch (RawCASConflictException _) {
       return false;
     }
   }
