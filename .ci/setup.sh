@@ -42,17 +42,14 @@ if [[ -z $SEAWEEDFS ]]; then
 fi
 
 # TiKV's Python client has wheels for only a few versions of Python.
-if ! python3 -c 'import ensurepip, sys; assert sys.version_info[:2] == (3, 11)' 2>/dev/null; then
+client_python=$(cat test/clients/python/.python-version)
+if ! "python$client_python" -c 'import ensurepip' 2>/dev/null; then
   PATH=$work/conda/bin:$PATH
-  conda+=(python=3.11)
+  conda+=("python=$client_python")
 fi
 
 # For the scripts that run all of TiKV's clients.
-need_rust_and_java() {
-  PATH=$work/conda/bin:$PATH
-  command -v cargo >/dev/null || { conda+=(rust=1.90) && debian+=(cc:build-essential); }
-  command -v mvn >/dev/null && command -v javac >/dev/null || conda+=(openjdk=17 maven=3.9)
-}
+need_rust_and_java() { require cargo javac mvn || exit 1; }
 
 install_debian() {
   apt-get update -qq &&
