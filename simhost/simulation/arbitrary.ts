@@ -16,7 +16,8 @@ import { findCaller } from "./callers.ts";
 import { SimulationError } from "./index.ts";
 import { refuseNullOptions, warnUnknownOptions } from "./unknown-options.ts";
 import { runAgain, withRemark } from "./error.ts";
-import { trustedFailure } from "./reruns.ts";
+import { asShrinks, HAS_ASYNC_REPORTER, noShrink, throwReport } from "./fast-check-versions.ts";
+import { hasFailed, trustedFailure } from "./reruns.ts";
 import { reportLast, sources } from "./unreached.ts";
 
 export interface ScenarioConstraints {
@@ -58,6 +59,7 @@ export function arbitraryScenario(
   const isAimed = maxFaults > 0 && faults.some(isCallFault);
   const source = { line: findCaller().line };
   const register = (drawn: Scenario): Scenario => {
+    if (hasFailed(source)) hintAtPlugin();
     const scenario = faults.includes("process-crashes") ? namingCrashes(drawn, constraints) : drawn;
     if (Array.isArray(scenario.faults)) sources.set(scenario.faults, source);
     return scenario;
@@ -65,11 +67,6 @@ export function arbitraryScenario(
   const all = isAimed ? new MixedScenarios(clusters, faults, maxFaults) : clusters;
   return all.map(register, (scenario) => scenario as Scenario);
 }
-
-/** Before fast-check 3.20, this was only a method. */
-const noShrink = <T>(
-  arbitrary: fc.Arbitrary<T> & { noShrink?: () => fc.Arbitrary<T> },
-): fc.Arbitrary<T> => arbitrary.noShrink?.() ?? fc.noShrink(arbitrary);
 
 function namingCrashes(
   scenario: Scenario,
@@ -133,23 +130,56 @@ class MixedScenarios extends fc.Arbitrary<Scenario> {
     return this.#clusters.canShrinkWithoutContext(value);
   }
 
+  shrink(scenario: Scenario, context: unknown): IteratorObject<fc.Value<Scenario>> {
+    return asShrinks(this.#smaller(scenario, context));
+  }
+
   /** A larger cluster first tries the smallest one, on which the inputs shrink much faster. */
-  shrink(scenario: Scenario, context: unknown): fc.Stream<fc.Value<Scenario>> {
+  *#smaller(scenario: Scenario, context: unknown): Generator<fc.Value<Scenario>> {
     const faults = scenario.faults as readonly AnyFaultName[];
     const smallest = (left: readonly AnyFaultName[]): fc.Value<Scenario> =>
       new fc.Value({ seed: scenario.seed, faults: left, ...SMALLEST }, SMALLEST);
-    if (context !== SMALLEST)
-      return fc.Stream.of(smallest(faults)).join(this.#clusters.shrink(scenario, context));
-    return fc.Stream.of(...faults.map((_, i) => smallest(faults.toSpliced(i, 1))).reverse());
+    if (context === SMALLEST) {
+      yield* faults.map((_, i) => smallest(faults.toSpliced(i, 1))).reverse();
+    } else {
+      yield smallest(faults);
+      yield* this.#clusters.shrink(scenario, context);
+    }
   }
 }
 
 /**
- * An `asyncReporter` for `fc.assert` that removes single fault events (`SimulationError.shrink`)
- * before reporting. fast-check can only remove whole kinds. If the property passes, it prints what
- * no run has reached.
+ * A plugin for `fc.assert`, as in `{ plugins: [shrinkFaults] }`, that removes single fault events
+ * (`SimulationError.shrink`) before reporting. fast-check can only remove whole kinds. If the
+ * property passes, it prints what no run has reached. With fast-check 3 or 4, write
+ * `{ asyncReporter: shrinkFaults }`.
  */
-export async function shrinkFaults<Ts>(run: fc.RunDetails<Ts>): Promise<void> {
+export function shrinkFaults(pluginIndex: number): {
+  onAllRunsComplete: <Ts>(run: fc.RunDetails<Ts>) => Promise<void>;
+};
+export function shrinkFaults<Ts>(run: fc.RunDetails<Ts>): Promise<void>;
+export function shrinkFaults<Ts>(
+  given: number | fc.RunDetails<Ts> | undefined,
+): fc.PluginInstance<Ts> | Promise<void> {
+  if (given === undefined)
+    throw new TypeError("pass shrinkFaults without calling it, as in { plugins: [shrinkFaults] }");
+  needsHint = false;
+  return typeof given === "number" ? { onAllRunsComplete: report } : report(given);
+}
+
+/** Mutable: a process gets the hint once, and not after it has used `shrinkFaults`. */
+let needsHint: boolean = !HAS_ASYNC_REPORTER;
+
+/** fast-check 5 drops the option `asyncReporter` silently, and does not show it to an arbitrary. */
+function hintAtPlugin(): void {
+  if (!needsHint) return;
+  needsHint = false;
+  process.stderr.write(
+    "rutile/sim: to shrink single faults, give fc.assert { plugins: [shrinkFaults] }. fast-check 5 ignores asyncReporter.\n",
+  );
+}
+
+async function report<Ts>(run: fc.RunDetails<Ts>): Promise<void> {
   const source = reportLast(run.failed);
   const last: unknown = run.errorInstance;
   // Reruns may change the inputs.
@@ -168,10 +198,8 @@ export async function shrinkFaults<Ts>(run: fc.RunDetails<Ts>): Promise<void> {
     counterexample: run.counterexample && {
       [fc.toStringMethod]: () => (isFirst ? ofFirstFailure(inputs) : inputs),
     },
-    // fast-check 3 prints `error`, which is the report from before this shrinking.
-    error: String(cause).split("\n")[0],
   };
-  throw new Error(await fc.asyncDefaultReportMessage(shrunk as fc.RunDetails<unknown>), { cause });
+  await throwReport(shrunk as fc.RunDetails<unknown>, cause);
 }
 
 /** fast-check keeps only the inputs of the last failure. */
@@ -184,7 +212,10 @@ const DRAWS_ANEW =
 /** How deep in records and arrays an input of `fc.gen()` is found. */
 const MAX_DEPTH = 4;
 
-/** Describes what was drawn so far from the inputs of `fc.gen()` and `fc.infiniteStream()`. */
+/**
+ * Describes what was drawn so far from the inputs of `fc.gen()` and `fc.iterator()`, which is
+ * `fc.infiniteStream()` in older versions.
+ */
 function drawsOf(input: unknown, depth = 0): string {
   if (typeof input === "function")
     return String((input as Partial<fc.GeneratorValue>).values?.().length ?? "");

@@ -1,6 +1,6 @@
 /**
  * Prints what a passing property never reached, if the test has no `Coverage` of its own.
- * fast-check tells only a reporter that a property has ended. Without one, the line comes at exit.
+ * fast-check tells only a plugin that a property has ended. Without one, the line comes at exit.
  */
 import type { Reached } from "../../sim/frontends/simulation/calls/outcomes.ts";
 import { addRun, Coverage, summaryOf } from "./coverage.ts";

@@ -1,0 +1,33 @@
+/** All that differs between fast-check 3, 4 and 5, of which a user's project may have any. */
+import * as fc from "fast-check";
+
+/** The exports that version 5 has removed. */
+interface Removed {
+  readonly stream?: <T>(values: IteratorObject<T>) => IteratorObject<T>;
+  readonly asyncDefaultReportMessage?: (run: object) => Promise<string | undefined>;
+}
+
+const { stream, asyncDefaultReportMessage } = fc as Removed;
+
+/** Whether `fc.assert` takes the option `asyncReporter`. */
+export const HAS_ASYNC_REPORTER: boolean = asyncDefaultReportMessage !== undefined;
+
+/** Before version 3.20, this was only a method. */
+export const noShrink = <T>(
+  arbitrary: fc.Arbitrary<T> & { noShrink?: () => fc.Arbitrary<T> },
+): fc.Arbitrary<T> => arbitrary.noShrink?.() ?? fc.noShrink(arbitrary);
+
+/** Before version 5, an arbitrary's `shrink` must return a `Stream`. */
+export const asShrinks = <T>(values: IteratorObject<T>): IteratorObject<T> =>
+  stream?.(values) ?? values;
+
+/** Rejects with fast-check's own report of a failed property, with `cause` as its error. */
+export async function throwReport(run: fc.RunDetails<unknown>, cause: unknown): Promise<void> {
+  if (asyncDefaultReportMessage !== undefined) {
+    // Version 3 prints `error`, which is the report from before the faults were shrunk.
+    const error = String(cause).split("\n")[0];
+    throw new Error(await asyncDefaultReportMessage({ ...run, error }), { cause });
+  }
+  const reporter = fc.defaultReporter()(0, new Map());
+  await reporter.onAllRunsComplete!({ ...run, errorInstance: cause } as fc.RunDetails<unknown>);
+}
