@@ -14,14 +14,14 @@ export interface Application {
   readonly name: string;
   readonly bugs: readonly Bug[];
   /** The application's test. It must pass unless `bug` is the id of one of `bugs`. */
-  readonly property: (bug?: string) => fc.IAsyncProperty<unknown>;
+  readonly property: (bug?: string) => fc.Property<unknown>;
 }
 
 /** Refuses an unknown id, which would otherwise test the correct application. */
 export function application<Id extends string, Inputs>(
   name: string,
   bugs: readonly (Bug & { readonly id: Id })[],
-  property: (bug: Id | undefined) => fc.IAsyncProperty<Inputs>,
+  property: (bug: Id | undefined) => fc.Property<Inputs>,
 ): Application {
   return {
     name,

@@ -2,6 +2,7 @@ import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { SimulationError } from "../../simhost/simulation/index.ts";
 import { suite } from "../harness.ts";
+import { detailsOf } from "../simulation/run-details.ts";
 import { APPLICATIONS } from "./index.ts";
 
 const test = suite("applications");
@@ -15,7 +16,7 @@ for (const { name, bugs, property } of APPLICATIONS) {
   for (const { id } of bugs) {
     test(`${name} fails one of its own assertions with the bug ${id}`, async () => {
       const parameters = { numRuns: MAX_RUNS, endOnFailure: true };
-      const { errorInstance: error } = await fc.check(property(id), parameters);
+      const { errorInstance: error } = await detailsOf(property(id), parameters);
       assert.instance(error, SimulationError);
       assert.is(((error as Error).cause as { code?: string }).code, "ERR_ASSERTION", String(error));
     });

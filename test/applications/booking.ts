@@ -120,7 +120,7 @@ const anyVisit = fc.record({ count: fc.integer({ min: 1, max: 3 }), pays: fc.boo
 const anyCustomer = fc.array(anyVisit, { minLength: 1, maxLength: 5 });
 
 export const booking: Application = application("booking", BUGS, (bug) =>
-  fc.asyncProperty(
+  fc.property(
     arbitraryScenario(),
     fc.array(anyCustomer, { minLength: 2, maxLength: 3 }),
     async (world, customers) => {

@@ -108,7 +108,7 @@ async function setup({ txn }: SimulatedProcess): Promise<void> {
 }
 
 export const directory: Application = application("directory", BUGS, (bug) =>
-  fc.asyncProperty(
+  fc.property(
     arbitraryScenario(),
     fc.array(anyServer, { minLength: 2, maxLength: 3 }),
     async (world, servers) => {

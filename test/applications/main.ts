@@ -3,10 +3,10 @@
  * prints how many runs found the bug. With `--correct` it looks for false alarms instead.
  */
 import { Command } from "commander";
-import * as fc from "fast-check";
 import { whole } from "../../runtime/cli/numbers.ts";
 import { shrinkFaults } from "../../simhost/simulation/arbitrary.ts";
 import { createTally } from "../clients/tally.ts";
+import { detailsOf } from "../simulation/run-details.ts";
 import { APPLICATIONS } from "./index.ts";
 
 const command = new Command("npm run test:applications --")
@@ -31,7 +31,7 @@ for (const application of APPLICATIONS) {
   const { name, bugs } = application;
   for (const bug of correct === true ? [undefined] : bugs.map(({ id }) => id)) {
     if (!isWanted(name, bug ?? name)) continue;
-    const details = await fc.check(application.property(bug), parameters);
+    const details = await detailsOf(application.property(bug), parameters);
     const outcome = details.failed ? String(details.errorInstance).split("\n")[0] : "no failure";
     const title = `${name}, ${bug ?? "correct"}, ${details.numRuns} runs`;
     if (details.failed === (bug !== undefined)) tally.passed(`${title}: ${outcome}`);

@@ -91,7 +91,7 @@ async function check(txn: TxnClient, bank: Bank, accepted: readonly string[]): P
 const anyPayer = fc.array(fc.integer({ min: 1, max: 100 }), { minLength: 1, maxLength: 8 });
 
 export const payments: Application = application("payments", BUGS, (bug) =>
-  fc.asyncProperty(
+  fc.property(
     arbitraryScenario(),
     fc.array(anyPayer, { minLength: 1, maxLength: 3 }),
     async (world, payers) => {

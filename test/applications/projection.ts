@@ -124,7 +124,7 @@ const anyOrder = fc.array(fc.integer({ min: 1, max: 100 }), { minLength: 1, maxL
 const anyTill = fc.array(anyOrder, { minLength: 1, maxLength: 10 });
 
 export const projection: Application = application("projection", BUGS, (bug) =>
-  fc.asyncProperty(
+  fc.property(
     arbitraryScenario(),
     fc.array(anyTill, { minLength: 1, maxLength: 2 }),
     async (world, tills) => {

@@ -124,7 +124,7 @@ async function check(txn: TxnClient, sizes: readonly number[]): Promise<void> {
 const anyJobs = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 8 });
 
 export const scheduler: Application = application("scheduler", BUGS, (bug) =>
-  fc.asyncProperty(
+  fc.property(
     arbitraryScenario(),
     anyJobs,
     fc.integer({ min: 2, max: 3 }),

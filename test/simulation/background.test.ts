@@ -7,6 +7,7 @@ import { simulate, type SimulatedProcess, type Simulation } from "rutile/sim";
 import { warningsOf } from "../client/schema-support.ts";
 import { suite } from "../harness.ts";
 import { failureOf, SMALL } from "./programs.ts";
+import { detailsOf } from "./run-details.ts";
 
 const test = suite("simulation/background");
 
@@ -175,10 +176,10 @@ test("ticks and streams in memory are not the real world", async () => {
 });
 
 test("fc.pre skips the input", async () => {
-  const property = fc.asyncProperty(fc.boolean(), async (isWanted) => {
+  const property = fc.property(fc.boolean(), async (isWanted) => {
     await simulate(async () => fc.pre(isWanted), SMALL);
   });
-  const { failed, numSkips } = await fc.check(property, {
+  const { failed, numSkips } = await detailsOf(property, {
     numRuns: 1,
     examples: [[false], [true]],
   });

@@ -17,6 +17,7 @@ import { arbitraryScenario, shrinkFaults } from "rutile/sim/fast-check";
 import { suite } from "../harness.ts";
 import { MISTAKES, outcomeOf, reasonOf, text } from "./mistakes.ts";
 import { failureOf } from "./programs.ts";
+import { detailsOf } from "./run-details.ts";
 
 const test = suite("faults at calls");
 
@@ -181,16 +182,17 @@ test("a commit to a shared embedded database can be undetermined", async () => {
   coverage.demand("commit: undetermined");
 });
 
-test("scenarios in which a process may crash list process-crashes", () => {
+test("scenarios in which a process may crash list process-crashes", async () => {
   for (const maxFaults of [undefined, 2]) {
-    const all = fc
-      .sample(arbitraryScenario({ maxFaults }), 100)
-      .filter(({ faults }) => faults.includes("call-crashes"));
+    const all = (await fc.sample(arbitraryScenario({ maxFaults }), { numRuns: 100 })).filter(
+      ({ faults }) => faults.includes("call-crashes"),
+    );
     assert.ok(all.length > 0);
     for (const { faults } of all)
       assert.ok(faults.includes("process-crashes") && new Set(faults).size <= (maxFaults ?? 4));
   }
-  const timed = fc.sample(arbitraryScenario({ faults: FAULT_NAMES }), 1)[0]!.faults;
+  const timed = (await fc.sample(arbitraryScenario({ faults: FAULT_NAMES }), { numRuns: 1 }))[0]!
+    .faults;
   assert.not.ok(timed.includes("call-crashes"));
   // Programs of 0.8.0 add faults at calls to such a scenario, so its type must allow them.
   void (["call-pauses"] satisfies typeof timed);
@@ -205,9 +207,9 @@ test("a written list keeps its timed crashes, and printed options repeat either 
     });
     throw new Error(outcome ?? "crashed");
   };
-  const generated = fc
-    .sample(arbitraryScenario(), { seed: 1, numRuns: 20 })
-    .find(({ faults }) => new Set(faults).size === 4)!;
+  const generated = (await fc.sample(arbitraryScenario(), { seed: 1, numRuns: 20 })).find(
+    ({ faults }) => new Set(faults).size === 4,
+  )!;
   const faults = ["call-crashes", "process-crashes"] as const;
   for (const [options, outcome] of [
     [generated, "slept"],
@@ -252,13 +254,10 @@ test("a schedule repeats its run, and shrinks to the faults that matter", async 
     const { story, schedule } = await failureOf(throwing, options);
     assert.equal((await failureOf(throwing, { ...options, schedule })).story, story);
   }
-  const property = fc.asyncProperty(
-    arbitraryScenario({ faults: CALL_FAULT_NAMES }),
-    async (world) => {
-      await simulate((sim) => lease(sim, true), world);
-    },
-  );
-  const { errorInstance } = await fc.check(property, { seed: 1 });
+  const property = fc.property(arbitraryScenario({ faults: CALL_FAULT_NAMES }), async (world) => {
+    await simulate((sim) => lease(sim, true), world);
+  });
+  const { errorInstance } = await detailsOf(property, { seed: 1 });
   const { schedule, message, options } = await (errorInstance as SimulationError).shrink();
   for (const i of schedule.strikes.keys()) {
     const fewer = { ...schedule, strikes: schedule.strikes.toSpliced(i, 1) };
@@ -268,19 +267,17 @@ test("a schedule repeats its run, and shrinks to the faults that matter", async 
 });
 
 test("a property that passes prints what it never reached", async () => {
-  const property = fc.asyncProperty(
-    arbitraryScenario({ faults: ["interleavings"] }),
-    async (world) => {
-      await simulate(async (sim) => sim.sometimes("it fails", (await put(sim)) !== "ok"), {
-        ...world,
-      });
-    },
-  );
-  const details = await fc.check(property, { numRuns: 2 });
+  const property = fc.property(arbitraryScenario({ faults: ["interleavings"] }), async (world) => {
+    await simulate(async (sim) => sim.sometimes("it fails", (await put(sim)) !== "ok"), {
+      ...world,
+    });
+  });
   let printed = "";
   const write = process.stderr.write.bind(process.stderr);
   process.stderr.write = (line: string) => Boolean((printed += line));
-  await shrinkFaults(details).finally(() => (process.stderr.write = write));
+  await fc
+    .assert(property, { numRuns: 2, plugins: [shrinkFaults] })
+    .finally(() => (process.stderr.write = write));
   assert.match(
     printed,
     /2 runs never reached "it fails", .*"commit: undetermined".*call-faults\.test/,
@@ -289,9 +286,11 @@ test("a property that passes prints what it never reached", async () => {
 });
 
 test("released lists of faults get no new ones, and replicas can be added to any scenario", async () => {
-  for (const { faults, stores } of fc.sample(arbitraryScenario({ faults: FAULT_NAMES }), 50))
+  for (const { faults, stores } of await fc.sample(arbitraryScenario({ faults: FAULT_NAMES }), {
+    numRuns: 50,
+  }))
     assert.ok(stores >= 3 && CALL_FAULT_NAMES.every((name) => !faults.includes(name)));
-  for (const { faults } of fc.sample(arbitraryScenario({ maxFaults: 1 }), 50))
+  for (const { faults } of await fc.sample(arbitraryScenario({ maxFaults: 1 }), { numRuns: 50 }))
     assert.ok(faults.length <= 1);
   assert.is((await simulate(put, { ...SMALL, faults: [], replicas: 3 })).value, "ok");
 });

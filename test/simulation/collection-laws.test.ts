@@ -279,7 +279,7 @@ async function finish({ txn }: Simulation): Promise<void> {
 
 test("the three laws hold at every commit of two releases, builds and drops", async () => {
   const coverage = new Coverage();
-  const property = fc.asyncProperty(arbitraryScenario(), anyPlan, async (world, plan) => {
+  const property = fc.property(arbitraryScenario(), anyPlan, async (world, plan) => {
     const releases = [declare(1, plan.names[0]), declare(plan.newVersion, plan.names[1])];
     const setup = async ({ txn, split }: Simulation): Promise<void> => {
       for (const { id, code, depot } of plan.adopted)
@@ -301,7 +301,10 @@ test("the three laws hold at every commit of two releases, builds and drops", as
     };
     await simulate(program, { ...world, setup, invariant, coverage });
   });
-  await fc.assert(property, { numRuns: RUNS, includeErrorInReport: true });
+  await fc.assert(property, {
+    numRuns: RUNS,
+    plugins: [fc.defaultReporter({ includeErrorInReport: true })],
+  });
   if (RUNS >= 200) coverage.demand();
   if (process.env["COLLECTION_RUNS"] !== undefined) console.log(String(coverage));
 });

@@ -6,6 +6,7 @@ import * as fc from "fast-check";
 import { blocksOf, promisedBy, runNode } from "../docs/examples.ts";
 import { suite } from "../harness.ts";
 import { neverOversold } from "./guide/oversell.ts";
+import { detailsOf } from "./run-details.ts";
 
 const test = suite("simulation/guide");
 
@@ -23,7 +24,7 @@ test("the programs in docs/simulate/testing.md are those of the guide", () => {
 });
 
 test("rings are sold that are not there, and what shows it shows it again", async () => {
-  const found = await fc.check(neverOversold(checkout), { seed: 2, numRuns: 200 });
+  const found = await detailsOf(neverOversold(checkout), { seed: 2, numRuns: 200 });
   assert.ok(found.failed);
   const general = (text: string): string =>
     text
@@ -37,7 +38,7 @@ test("rings are sold that are not there, and what shows it shows it again", asyn
     assert.ok(general(report).includes(general(part)), `${part} is not in ${report}`);
   const { counterexample, counterexamplePath } = found;
   const path = counterexamplePath ?? "";
-  const again = await fc.check(neverOversold(checkout), { seed: 2, path, endOnFailure: true });
+  const again = await detailsOf(neverOversold(checkout), { seed: 2, path, endOnFailure: true });
   assert.equal(again.counterexample, counterexample);
 });
 

@@ -64,7 +64,7 @@ test("a correct program passes under faults, and has the same run as without the
       });
     return Promise.all([worker(), worker()]);
   };
-  const property = fc.asyncProperty(arbitraryScenario(), async (world) => {
+  const property = fc.property(arbitraryScenario(), async (world) => {
     const checked = await simulate(body, { ...world, setup, invariant });
     assert.equal(checked, await simulate(body, { ...world, setup }));
   });
@@ -113,7 +113,7 @@ test("its snapshots answer as those of the cluster do", async () => {
   const anyKey = fc.constantFrom(...keys);
   const anyValue = fc.constantFrom(undefined, "", "short", "long".repeat(100));
   const anyWrite = fc.tuple(anyKey, anyValue, fc.constantFrom(undefined, 150), anyKey);
-  const property = fc.asyncProperty(fc.array(anyWrite, { minLength: 8 }), async (writes) => {
+  const property = fc.property(fc.array(anyWrite, { minLength: 8 }), async (writes) => {
     const [real, archived]: [unknown[], unknown[]] = [[], []];
     await simulate(
       async ({ txn, sleep }) => {

@@ -46,7 +46,7 @@ test("a message has the delete of another process's value, although many writes 
   assert.not.match(await messageIf(false), /delete "?job\/b1/);
 });
 
-test("a shortened log uses its room, counts what it omits, and keeps related commits", () => {
+test("a shortened log uses its room, counts what it omits, and keeps related commits", async () => {
   const anyLine = fc.oneof(
     { weight: 12, arbitrary: fc.nat(40).map((k) => `a: commit of j, k${k} has succeeded`) },
     fc.nat(40).map((k) => `a: no answer from store 1 to KvCommit of k${k}, x and 2 more`),
@@ -71,7 +71,7 @@ test("a shortened log uses its room, counts what it omits, and keeps related com
     const omissions = counts.filter((count) => count > 1).length;
     assert.ok(omissions === 0 || shown.length + 3 * omissions > 40, "there is room for more");
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test("the JSON form of an error, which Vitest prints, has its cause but not its story", async () => {

@@ -28,7 +28,7 @@ function runScript(text: string): { stdout: string; stderr: string } {
 
 const SHRINKERS = {
   "fast-check":
-    "await fc.check(fc.asyncProperty(fc.nat(), async (key) => void (await write(key))), { seed: 1, examples: [[999]] })",
+    "await fc.assert(fc.property(fc.nat(), async (key) => void (await write(key))), { seed: 1, examples: [[999]] }).catch(String)",
   "shrink()": "await write(9).catch((error) => error.shrink())",
 };
 
@@ -42,6 +42,23 @@ for (const [name, text] of Object.entries(SHRINKERS)) {
     assert.is(lines.length, Math.floor(Number(stdout) / 12), stderr);
   });
 }
+
+const FAILING = `
+  const { arbitraryScenario, shrinkFaults } = await ${importOf("rutile/sim/fast-check")};
+  const property = fc.property(arbitraryScenario({ faults: ["call-failures"] }), async (world) => {
+    await simulate(({ txn }) => txn.put("key", "x"), world);
+  });`;
+
+for (const [option, hints] of [
+  ["asyncReporter: shrinkFaults", 1],
+  ["plugins: [shrinkFaults]", 0],
+] as const)
+  test(`a property with { ${option} } fails, with ${hints} hints at the plugin`, () => {
+    const { stdout, stderr } = runScript(`${FAILING}
+      await fc.assert(property, { seed: 1, ${option} }).catch(({ cause }) => console.log(cause.name))`);
+    assert.match(stdout, /^SimulationError\n/, stderr);
+    assert.is(stderr.split("ignores asyncReporter").length - 1, hints, stderr);
+  });
 
 test("runs that pass print nothing", () => {
   const { stdout, stderr } = runScript("for (const key of [0, 1, 2, 3, 4]) await write(key)");

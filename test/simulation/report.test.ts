@@ -135,7 +135,7 @@ test("serializable transactions never form a cycle, although others of the same 
     return Promise.all([1, 2, 3].map(() => sim.process(worker)));
   };
   shows(await reportOf(contend("snapshot")), "write skew");
-  const property = fc.asyncProperty(fc.noShrink(fc.nat()), async (seed) => {
+  const property = fc.property(fc.noShrink(fc.nat()), async (seed) => {
     const report = await reportOf(contend("serializable"), { ...SMALL, seed });
     assert.not.match(report, "cycle", report);
   });
@@ -214,7 +214,7 @@ test("a write that a watcher has missed is named, and one that it has received i
   }
 });
 
-test("values are short and on one line, and show where they differ", () => {
+test("values are short and on one line, and show where they differ", async () => {
   const of = (value: unknown): ReturnType<typeof copyOf> => copyOf(codecs.msgpack().encode(value));
   assert.is(valueText(of({ n: 1 })), "msgpack { n: 1 }");
   const text = "x".repeat(500);
@@ -223,7 +223,9 @@ test("values are short and on one line, and show where they differ", () => {
     fc.uint8Array({ maxLength: 5000, size: "max" }),
     fc.string({ unit: "binary-ascii" }).map(codecs.text.encode),
   );
-  fc.assert(fc.property(anyBytes, (bytes) => /^\P{Cc}{1,200}$/u.test(valueText(copyOf(bytes)))));
+  await fc.assert(
+    fc.property(anyBytes, (bytes) => /^\P{Cc}{1,200}$/u.test(valueText(copyOf(bytes)))),
+  );
 });
 
 test("the faults of clocks during a hang are folded, and leave room for the write", async () => {

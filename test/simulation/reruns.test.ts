@@ -12,6 +12,7 @@ import { arbitraryScenario, shrinkFaults } from "rutile/sim/fast-check";
 import { suite } from "../harness.ts";
 import { outcomeOf } from "./mistakes.ts";
 import { failureOf, SMALL } from "./programs.ts";
+import { detailsOf } from "./run-details.ts";
 
 const test = suite("state that outlives a run");
 
@@ -32,6 +33,12 @@ const firstFailure = (body: (sim: Simulation) => Promise<void>): Promise<Simulat
   simulateEachFault(body, FAILURES).then(
     () => Promise.reject(new Error("it passes")),
     (error: SimulationError) => error,
+  );
+
+const reportOf = <Ts>(property: fc.Property<Ts>): Promise<Error> =>
+  fc.assert(property, { seed: 1, plugins: [shrinkFaults] }).then(
+    () => Promise.reject(new Error("it passes")),
+    (error: Error) => error,
   );
 
 const printed = ({ message }: Error): SimulationOptions =>
@@ -60,20 +67,15 @@ for (const describe of MESSAGES) {
 
 test("a mock that outlives fast-check's shrinking leaves the first report", async () => {
   const mocks = new Map<unknown, (sim: Simulation) => Promise<void>>();
-  const property = fc.asyncProperty(arbitraryScenario(FAILURES), async (world) => {
+  const property = fc.property(arbitraryScenario(FAILURES), async (world) => {
     if (!mocks.has(world.seed)) mocks.set(world.seed, payment(MESSAGES[1]!));
     await simulate(mocks.get(world.seed)!, world);
   });
-  const error = await shrinkFaults(await fc.check(property, { seed: 1 })).catch(
-    (thrown: unknown) => thrown,
-  );
-  const cause = (error as Error).cause as Error;
+  const error = await reportOf(property);
+  const cause = error.cause as Error;
   assert.match(cause.message, /original report.*state has outlived/);
   assert.match((await failureOf(payment(MESSAGES[1]!), printed(cause))).message, /^charged again/);
-  assert.match(
-    (error as Error).message,
-    /path: "\d+".*\nCounterexample: that of the first failure/,
-  );
+  assert.match(error.message, /path: "\d+".*\nCounterexample: that of the first failure/);
 });
 
 const bytesOf = (n: number): Buffer => createHash("md5").update(String(n)).digest();
@@ -120,7 +122,7 @@ test("a failure without faults shrinks to options with a schedule", async () => 
 for (const isInside of [true, false])
   test(`the counterexample fits the error if fc.gen() draws ${isInside ? "in" : "before"} the run`, async () => {
     const inputs = fc.record({ draw: fc.gen() });
-    const property = fc.asyncProperty(inputs, async ({ draw }) => {
+    const property = fc.property(inputs, async ({ draw }) => {
       const before = isInside ? undefined : draw(fc.nat, 1000);
       await simulate(async ({ sleep }) => {
         const amount = before ?? draw(fc.nat, 1000);
@@ -128,12 +130,45 @@ for (const isInside of [true, false])
         if (amount > 10) throw new Error(`${amount} is too much`);
       }, SMALL);
     });
-    const run = await fc.check(property, { seed: 1 });
-    const { message, cause } = (await shrinkFaults(run).catch((error: unknown) => error)) as Error;
+    const { message, cause } = await reportOf(property);
     assert.match(message, '"draw":[11]');
     assert.match(String(cause), ": 11 is too much");
     assert.is(String(cause).includes("Draw them before"), isInside);
   });
+
+test("the faults are not shrunk if each rerun draws on from fc.iterator()", async () => {
+  const amounts = fc.iterator(fc.nat(), { minLength: Infinity });
+  const property = fc.property(amounts, async (drawn) => {
+    await simulate(() => Promise.reject(new Error(`${drawn.next().value} is wrong`)), SMALL);
+  });
+  assert.match(String((await reportOf(property)).cause), "Draw them before");
+});
+
+test("the plugin reports the fewest faults, with the seed, path and inputs of the property", async () => {
+  const property = fc.property(arbitraryScenario(), async (world) => {
+    await simulate(async ({ txn }) => {
+      let failures = 0;
+      for (let i = 0; i < 20; i++)
+        failures += Number((await outcomeOf(txn.put(`key ${i}`, "x"))) !== "ok");
+      if (failures > 0) throw new Error("a put has failed");
+    }, world);
+  });
+  const { errorInstance, counterexample, counterexamplePath } = await detailsOf(property, {
+    seed: 1,
+  });
+  const { message, cause } = await reportOf(property);
+  assert.ok((errorInstance as SimulationError).schedule.strikes.length > 1);
+  assert.is((cause as SimulationError).schedule.strikes.length, 1);
+  assert.match(message, `{ seed: 1, path: "${counterexamplePath}"`);
+  assert.match(message, `Counterexample: ${fc.stringify(counterexample)}`);
+});
+
+test("the plugin keeps a failure that is no simulation's, and refuses to be called", async () => {
+  const thrown = new Error("outside");
+  assert.is((await reportOf(fc.property(fc.nat(), () => Promise.reject(thrown)))).cause, thrown);
+  assert.match((await reportOf(fc.property(fc.nat(), () => fc.pre(false)))).message, "too many");
+  assert.throws(() => shrinkFaults(undefined as never), /without calling it/);
+});
 
 test("faults count as untried if a cache keeps later runs from their requests", async () => {
   let cached: Promise<void> | undefined;

@@ -4,6 +4,7 @@ import { ClientError, FAULT_NAMES, type FaultName, simulate, type Simulation } f
 import { arbitraryScenario } from "rutile/sim/fast-check";
 import { suite } from "../harness.ts";
 import { CALM, count } from "./programs.ts";
+import { detailsOf } from "./run-details.ts";
 
 const test = suite("simulation");
 
@@ -109,7 +110,9 @@ test("faults strike only processes that the program has started", async () => {
 });
 
 test("small clusters have as many replicas as stores", async () => {
-  const [world] = fc.sample(arbitraryScenario({ maxStores: 2, maxFaults: 0 }), 1);
+  const [world] = await fc.sample(arbitraryScenario({ maxStores: 2, maxFaults: 0 }), {
+    numRuns: 1,
+  });
   assert.is(world?.stores, 2);
   for (const options of [world, { ...CALM, stores: 1 }]) {
     const { value } = await simulate(count, options);
@@ -148,8 +151,8 @@ test("several simulations at once do what each would do alone", async () => {
 });
 
 test("a failing world shrinks to one without faults where they are not to blame", async () => {
-  const result = await fc.check(
-    fc.asyncProperty(arbitraryScenario(), async (world) => {
+  const result = await detailsOf(
+    fc.property(arbitraryScenario(), async (world) => {
       await simulate(() => Promise.reject(new Error("always")), world);
     }),
     { numRuns: 5 },

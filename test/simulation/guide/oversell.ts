@@ -15,13 +15,13 @@ async function invariant(snapshot: Snapshot): Promise<void> {
   if (sold + left > STOCK) throw new Error(`${sold} of ${STOCK} rings are sold, ${left} left`);
 }
 
-export function neverOversold(service: string): fc.IRawProperty<unknown> {
+export function neverOversold(service: string): fc.Property<unknown> {
   const customer = async ({ name, txn, load }: SimulatedProcess, orders: number) => {
     const { checkout } = await load<typeof import("./checkout.js")>(service);
     for (let i = 1; i <= orders; i++) await checkout(txn, "ring", `${name}/${i}`).catch(String);
   };
   const anyCustomers = fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 1, maxLength: 3 });
-  return fc.asyncProperty(arbitraryScenario(), anyCustomers, async (world, customers) => {
+  return fc.property(arbitraryScenario(), anyCustomers, async (world, customers) => {
     await simulate(
       (sim) => Promise.all(customers.map((orders) => sim.process((p) => customer(p, orders)))),
       { ...world, setup, invariant },
