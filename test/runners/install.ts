@@ -9,6 +9,7 @@ import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node
 import { delimiter, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
+/** The version that comes with Node, and the latest. */
 export const NPM_VERSIONS: readonly string[] = ["11", "12"];
 
 const BUILD = `

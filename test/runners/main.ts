@@ -22,6 +22,7 @@ import { promisify } from "node:util";
 import { createTally } from "../clients/tally.ts";
 import { withNodes } from "../../bench/cluster/nodes.ts";
 import { checkLocalServer, checkReloads } from "./dev-server.ts";
+import { checkFastCheck, FAST_CHECK_VERSIONS } from "./fast-check.ts";
 import { checkInstall, NPM_VERSIONS } from "./install.ts";
 import { checkNext, checkNextOnCluster } from "./next.ts";
 
@@ -37,20 +38,20 @@ const TSC = "node_modules/typescript/bin/tsc";
 const PACKAGES = [
   "@types/node@26.6.13",
   "esbuild@0.28.2",
-  "@types/react@19.3.4",
-  "fast-check@4.10.2",
-  "hono@4.13.28",
+  "@types/react@19.3.5",
+  "fast-check@5.0.1",
+  "hono@5.0.9",
   "jest@30.5.2",
   "msw@3.0.13",
   "next@16.5.3",
-  "nock@14.0.17",
+  "nock@15.0.7",
   "react@19.3.1",
   "react-dom@19.3.1",
   "tsx@4.23.18",
-  "typescript@5.9.3",
+  "typescript@7.1.2",
   "uvu@0.5.6",
   "vite@8.4.6",
-  "vitest@4.1.12",
+  "vitest@5.1.2",
 ];
 
 interface Runner {
@@ -147,19 +148,6 @@ console.log(String((await simulate(get, { faults: [] })).value));
 `,
 );
 
-const PROPERTY = `
-import * as fc from "fast-check";
-import { simulate } from "rutile/sim";
-import { arbitraryScenario, shrinkFaults } from "rutile/sim/fast-check";
-
-const property = fc.asyncProperty(arbitraryScenario(), fc.boolean(), async (world, isWanted) => {
-  await simulate(({ txn }) => (fc.pre(isWanted), txn.put("key", "value")), world);
-});
-const running = fc.assert(property, { seed: 1, asyncReporter: shrinkFaults });
-const { cause } = await running.catch((error) => error);
-console.log(fc.__version, cause.schedule.strikes.length);
-`;
-
 /** Counts its runs. */
 const EMBEDDED = `
 import { ClientError, codecs, subspace } from "rutile/client";
@@ -213,7 +201,11 @@ try {
   await check("the example's property fails only with snapshot isolation", testExample);
   await check("MSW and nock answer a simulated fetch and node:http", checkMocks);
   await check("the wallet's property passes, and fails without the idempotency key", testWallet);
-  await check("fast-check 3 installs beside the package, and finds a bug", checkFastCheck3);
+  // These must be last, because they replace the project's fast-check.
+  for (const version of FAST_CHECK_VERSIONS)
+    await check(`fast-check ${version} has matching types, and shrinks a bug`, () =>
+      checkFastCheck(project, version, node),
+    );
 } catch (error) {
   tally.failed("the package is installed", error);
 } finally {
@@ -298,7 +290,7 @@ async function checkGuide(): Promise<void> {
   const programs = text.matchAll(/`([\w.-]+\.ts)`(?:(?!```)[^])*?\n\n```ts\n([^]*?)^```$/gm);
   const files = new Set<string>();
   const compile = async (): Promise<void> => {
-    const options = ["--noEmit", "--strict", "--skipLibCheck", "--target", "es2022"];
+    const options = ["--noEmit", "--strict", "--skipLibCheck", "--target", "es2025"];
     const target = ["--module", "nodenext", ...files];
     await node(TSC, ...options, ...target);
   };
@@ -314,7 +306,7 @@ async function checkGuide(): Promise<void> {
 async function checkEmbedded(): Promise<void> {
   const files = ["embedded.mts", "embedded.cts"];
   for (const file of files) writeFileSync(join(project, file), EMBEDDED);
-  const compilerOptions = { strict: true, module: "nodenext", target: "es2022", types: [] };
+  const compilerOptions = { strict: true, module: "nodenext", target: "es2025", types: [] };
   writeFileSync(join(project, "embedded.json"), JSON.stringify({ compilerOptions, files }));
   await node(TSC, "-p", "embedded.json");
   assert.match(
@@ -341,18 +333,12 @@ async function testWallet(): Promise<void> {
     import * as fc from "fast-check";
     import { property } from "./wallet/property.js";
     console.error = () => {};
-    const { errorInstance } = await fc.check(property, { seed: 1, endOnFailure: true });
-    console.log(String(errorInstance));`;
+    const { cause } = await fc.assert(property, { seed: 1, endOnFailure: true }).catch((e) => e);
+    console.log(String(cause));`;
   assert.match(
     await node("--input-type=module", "--eval", hunt),
     /the bank has paid it [2-9] times/,
   );
-}
-
-/** Must be last, because it replaces the project's fast-check. */
-async function checkFastCheck3(): Promise<void> {
-  await exec("npm", ["install", "--save-dev", "--no-audit", "fast-check@3.23.2"], { cwd: project });
-  assert.equal(await node("--input-type=module", "--eval", PROPERTY), "3.23.2 1\n");
 }
 
 /** Copies and compiles it, once. */
