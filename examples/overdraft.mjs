@@ -48,7 +48,7 @@ const anyWithdrawal = fc.record({
   account: fc.constantFrom(1, 2),
   amount: fc.constantFrom(60, 30, 90),
 });
-const neverOverdrawn = fc.asyncProperty(
+const neverOverdrawn = fc.property(
   arbitraryScenario(),
   fc.array(anyWithdrawal, { minLength: 1, maxLength: 6 }),
   async (scenario, withdrawals) => {
@@ -59,7 +59,7 @@ const neverOverdrawn = fc.asyncProperty(
 
 try {
   // Without `seed`, fast-check tries other cases each time.
-  await fc.assert(neverOverdrawn, { seed: 1, numRuns: RUNS, asyncReporter: shrinkFaults });
+  await fc.assert(neverOverdrawn, { seed: 1, numRuns: RUNS, plugins: [shrinkFaults] });
   console.log(`The invariant held in ${RUNS} simulated clusters.`);
 } catch (error) {
   console.error(`${error.message}\n\n${error.cause}`);

@@ -21,7 +21,7 @@ function mayFail(error: unknown): void {
 
 /** One worker process for each kind claims a job, in a cluster with crashes and partitions. */
 const rulesHold = (options: RetryOptions) =>
-  fc.asyncProperty(arbitraryScenario(), fc.array(anyJob, { minLength: 2 }), async (world, jobs) => {
+  fc.property(arbitraryScenario(), fc.array(anyJob, { minLength: 2 }), async (world, jobs) => {
     await simulate(async (sim) => {
       const queue = new Queue(sim.txn, options);
       await Promise.all(jobs.map((job) => queue.add(job).catch(mayFail)));
@@ -38,11 +38,11 @@ const rulesHold = (options: RetryOptions) =>
     }, world);
   });
 
-test("snapshot isolation has write skew", async (t) => {
-  const run = await fc.check(rulesHold({ isolation: "snapshot" }), { endOnFailure: true });
-  assert.match(String(run.errorInstance), /two jobs of one customer are running/);
-  t.diagnostic(`found in run ${run.numRuns}: ${fc.stringify(run.counterexample)}`);
-});
+test("snapshot isolation has write skew", () =>
+  assert.rejects(
+    fc.assert(rulesHold({ isolation: "snapshot" }), { endOnFailure: true }),
+    ({ cause }: Error) => String(cause).includes("two jobs of one customer are running"),
+  ));
 
 test("serializable transactions keep the rules", () =>
   fc.assert(rulesHold({ isolation: "serializable" }), { numRuns: Number(process.env.RUNS ?? 50) }));

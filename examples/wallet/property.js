@@ -165,7 +165,7 @@ async function program(sim, tokens, requests) {
   assert.ok(paid.length === 0, `the bank has paid the unknown ${paid[0]?.reference}`);
 }
 
-export const property = fc.asyncProperty(
+export const property = fc.property(
   arbitraryScenario({ faults: CALL_FAULT_NAMES }),
   fc.array(anyPayment, { minLength: 1, maxLength: 7 }),
   async (world, requests) => {

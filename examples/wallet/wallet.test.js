@@ -9,6 +9,6 @@ test("no money is lost, made or paid twice", async ({ mock }) => {
   await fc.assert(property, {
     numRuns: Number(RUNS),
     seed: Number(SEED),
-    asyncReporter: shrinkFaults,
+    plugins: [shrinkFaults],
   });
 });
