@@ -26,6 +26,7 @@ const parameters = { numRuns: runs, seed, endOnFailure: reports !== true };
 const isWanted = (...names: string[]): boolean =>
   command.args.length === 0 || names.some((name) => command.args.includes(name));
 
+const plugin = reports === true ? shrinkFaults(0) : undefined;
 const tally = createTally();
 for (const application of APPLICATIONS) {
   const { name, bugs } = application;
@@ -36,7 +37,7 @@ for (const application of APPLICATIONS) {
     const title = `${name}, ${bug ?? "correct"}, ${details.numRuns} runs`;
     if (details.failed === (bug !== undefined)) tally.passed(`${title}: ${outcome}`);
     else tally.failed(title, details.errorInstance ?? outcome);
-    if (reports === true) await shrinkFaults(details).catch((error: unknown) => console.log(error));
+    await plugin?.onAllRunsComplete(details).catch((error: unknown) => console.log(error));
   }
 }
 tally.end();

@@ -55,7 +55,8 @@ for (const [option, hints] of [
 ] as const)
   test(`a property with { ${option} } fails, with ${hints} hints at the plugin`, () => {
     const { stdout, stderr } = runScript(`${FAILING}
-      await fc.assert(property, { seed: 1, ${option} }).catch(({ cause }) => console.log(cause.name))`);
+      const { cause } = await fc.assert(property, { seed: 1, ${option} }).catch((error) => error);
+      console.log(cause.name)`);
     assert.match(stdout, /^SimulationError\n/, stderr);
     assert.is(stderr.split("ignores asyncReporter").length - 1, hints, stderr);
   });
