@@ -85,7 +85,9 @@ async function project(
   try {
     for await (const { commitTs, changes } of lines.watch(p.txn, { from, progress: true })) {
       if (changes.length === 0) {
-        if (isEnd(commitTs)) return await advance(p, commitTs);
+        if (!isEnd(commitTs)) continue;
+        await advance(p, commitTs);
+        return;
       } else if (bug === "checkpoint-first") {
         await advance(p, commitTs);
         await p.txn.transaction((t) => add(t, sumOf(changes)));

@@ -134,7 +134,9 @@ export class Application {
 export async function checkReloads(project: string): Promise<void> {
   const app = new Application(project);
   try {
-    await app.run("npx tsc --noEmit --strict --skipLibCheck --module nodenext --types node seed.ts");
+    await app.run(
+      "npx tsc --noEmit --strict --skipLibCheck --module nodenext --types node seed.ts",
+    );
     await app.run("npx tsx seed.ts");
     await app.restartVite();
     await app.shows(/^config 1, db 1, hello$/);

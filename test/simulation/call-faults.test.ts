@@ -195,7 +195,7 @@ test("scenarios in which a process may crash list process-crashes", async () => 
     .faults;
   assert.not.ok(timed.includes("call-crashes"));
   // Programs of 0.8.0 add faults at calls to such a scenario, so its type must allow them.
-  void (["call-pauses"] satisfies typeof timed);
+  assert.ok(["call-pauses"] satisfies typeof timed);
 });
 
 test("a written list keeps its timed crashes, and printed options repeat either kind", async () => {
