@@ -85,7 +85,9 @@ async function project(
   try {
     for await (const { commitTs, changes } of lines.watch(p.txn, { from, progress: true })) {
       if (changes.length === 0) {
-        if (isEnd(commitTs)) return await advance(p, commitTs);
+        if (!isEnd(commitTs)) continue;
+        await advance(p, commitTs);
+        return;
       } else if (bug === "checkpoint-first") {
         await advance(p, commitTs);
         await p.txn.transaction((t) => add(t, sumOf(changes)));
@@ -124,7 +126,7 @@ const anyOrder = fc.array(fc.integer({ min: 1, max: 100 }), { minLength: 1, maxL
 const anyTill = fc.array(anyOrder, { minLength: 1, maxLength: 10 });
 
 export const projection: Application = application("projection", BUGS, (bug) =>
-  fc.asyncProperty(
+  fc.property(
     arbitraryScenario(),
     fc.array(anyTill, { minLength: 1, maxLength: 2 }),
     async (world, tills) => {
