@@ -47,8 +47,11 @@ test("values that round-tripped before are still accepted", () => {
   deepStrictEqual(msgpack.decode(msgpack.encode(Buffer.of(7))), Uint8Array.of(7));
 });
 
-test("MessagePack reads the key __proto__ and a leading U+FEFF, as earlier releases stored them", async () => {
-  const text = fc.constantFrom("__proto__", ".", "7", "", "\ufeff", `\ufeff\ufeff${LONG}`, "é");
+test("MessagePack reads any key and any string as earlier releases stored them", async () => {
+  const text = fc.oneof(
+    fc.constantFrom("__proto__", "constructor", "prototype", ".", "7", ""),
+    fc.constantFrom("\ufeff", `\ufeff\ufeff${LONG}`, "é", "half \ud800"),
+  );
   const { value: values } = fc.letrec((tie) => ({
     value: fc.oneof(
       { maxDepth: 3 },
