@@ -2,9 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import fs from "node:fs";
-import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { open, restore } from "../../runtime/embedded/index.ts";
 import { suite } from "../harness.ts";
@@ -170,26 +168,12 @@ test("a shared database is where the system resolves its path, also after a link
   assert.is(await using(join(disk, "state"), (database) => get(database, "key")), "kept");
 });
 
-test("an idle database makes at most 11 blocking calls a second", async () => {
+test("an idle database makes at most 11 blocking calls a second", () => {
   needsLinux("/proc");
-  const database = await open(scratch(), { shared: true });
-  const names = ["stat", "lstat", "fstat", "statfs", "readdir", "read", "access"] as const;
-  const real = Object.fromEntries(names.map((name) => [`${name}Sync`, fs[`${name}Sync`]]));
-  let calls = 0;
-  for (const [name, call] of Object.entries(real))
-    Reflect.set(
-      fs,
-      name,
-      (...given: unknown[]): unknown => (calls++, Reflect.apply(call, fs, given)),
-    );
-  syncBuiltinESMExports();
-  const begunMs = performance.now();
-  for (let i = 0; i < 4; i++) await sleep(550);
-  const perSecond = (1000 * calls) / (performance.now() - begunMs);
-  Object.assign(fs, real);
-  syncBuiltinESMExports();
-  await database.close();
-  assert.ok(perSecond <= 11, `${perSecond} calls a second`);
+  // In this process, the calls of other tests' databases would count too.
+  const program = join(import.meta.dirname, "idle-process.js");
+  const perSecond = Number(execFileSync(process.execPath, [program, scratch()]));
+  assert.ok(perSecond > 0 && perSecond <= 11, `${perSecond} calls a second`);
 });
 
 test("a directory that looks like a URL is used as a path, with a warning", async () => {
