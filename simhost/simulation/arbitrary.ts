@@ -16,8 +16,8 @@ import { findCaller } from "./callers.ts";
 import { SimulationError } from "./index.ts";
 import { refuseNullOptions, warnUnknownOptions } from "./unknown-options.ts";
 import { runAgain, withRemark } from "./error.ts";
-import { asShrinks, HAS_ASYNC_REPORTER, noShrink, throwReport } from "./fast-check-versions.ts";
-import { hasFailed, trustedFailure } from "./reruns.ts";
+import { asShrinks, noShrink, throwReport } from "./fast-check-versions.ts";
+import { trustedFailure } from "./reruns.ts";
 import { reportLast, sources } from "./unreached.ts";
 
 export interface ScenarioConstraints {
@@ -59,7 +59,6 @@ export function arbitraryScenario(
   const isAimed = maxFaults > 0 && faults.some(isCallFault);
   const source = { line: findCaller().line };
   const register = (drawn: Scenario): Scenario => {
-    if (hasFailed(source)) hintAtPlugin();
     const scenario = faults.includes("process-crashes") ? namingCrashes(drawn, constraints) : drawn;
     if (Array.isArray(scenario.faults)) sources.set(scenario.faults, source);
     return scenario;
@@ -151,8 +150,8 @@ class MixedScenarios extends fc.Arbitrary<Scenario> {
 /**
  * A plugin for `fc.assert`, as in `{ plugins: [shrinkFaults] }`, that removes single fault events
  * (`SimulationError.shrink`) before reporting. fast-check can only remove whole kinds. If the
- * property passes, it prints what no run has reached. With fast-check 3 or 4, write
- * `{ asyncReporter: shrinkFaults }`.
+ * property passes, it prints what no run has reached. It makes the report itself, with the error as
+ * its `cause`. With fast-check 3 or 4, write `{ asyncReporter: shrinkFaults }`.
  */
 export function shrinkFaults(pluginIndex: number): {
   onAllRunsComplete: <Ts>(run: fc.RunDetails<Ts>) => Promise<void>;
@@ -163,20 +162,7 @@ export function shrinkFaults<Ts>(
 ): fc.PluginInstance<Ts> | Promise<void> {
   if (given === undefined)
     throw new TypeError("pass shrinkFaults without calling it, as in { plugins: [shrinkFaults] }");
-  needsHint = false;
   return typeof given === "number" ? { onAllRunsComplete: report } : report(given);
-}
-
-/** Mutable: a process gets the hint once, and not after it has used `shrinkFaults`. */
-let needsHint: boolean = !HAS_ASYNC_REPORTER;
-
-/** fast-check 5 drops the option `asyncReporter` silently, and does not show it to an arbitrary. */
-function hintAtPlugin(): void {
-  if (!needsHint) return;
-  needsHint = false;
-  process.stderr.write(
-    "rutile/sim: to shrink single faults, give fc.assert { plugins: [shrinkFaults] }. fast-check 5 ignores asyncReporter.\n",
-  );
 }
 
 async function report<Ts>(run: fc.RunDetails<Ts>): Promise<void> {

@@ -9,9 +9,6 @@ interface Removed {
 
 const { stream, asyncDefaultReportMessage } = fc as Removed;
 
-/** Whether `fc.assert` takes the option `asyncReporter`. */
-export const HAS_ASYNC_REPORTER: boolean = asyncDefaultReportMessage !== undefined;
-
 /** Before version 3.20, this was only a method. */
 export const noShrink = <T>(
   arbitrary: fc.Arbitrary<T> & { noShrink?: () => fc.Arbitrary<T> },

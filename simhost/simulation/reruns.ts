@@ -70,9 +70,6 @@ export function noteOutcome(run: Run, options: SimulationOptions, error?: Simula
   else if (own.failed === undefined || own.passed === undefined) own.passed = { run, options };
 }
 
-/** Whether a run has failed, so that further scenarios are fast-check's attempts to shrink it. */
-export const hasFailed = (source: Source): boolean => controls.get(source)?.failed !== undefined;
-
 /** Returns the property's first failure in place of `last` if fast-check's shrinking is invalid. */
 export async function trustedFailure(source: Source | undefined, last: unknown): Promise<unknown> {
   if (source === undefined) return last;

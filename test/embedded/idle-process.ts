@@ -5,6 +5,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { open } from "../../runtime/embedded/index.ts";
 
 const database = await open(process.argv[2]!, { shared: true });
+// The work of the start goes on after `open` has returned.
+await sleep(2000);
 let calls = 0;
 for (const name of ["stat", "lstat", "fstat", "statfs", "readdir", "read", "access"] as const) {
   const call = fs[`${name}Sync`];

@@ -43,24 +43,6 @@ for (const [name, text] of Object.entries(SHRINKERS)) {
   });
 }
 
-const FAILING = `
-  const { arbitraryScenario, shrinkFaults } = await ${importOf("rutile/sim/fast-check")};
-  const property = fc.property(arbitraryScenario({ faults: ["call-failures"] }), async (world) => {
-    await simulate(({ txn }) => txn.put("key", "x"), world);
-  });`;
-
-for (const [option, hints] of [
-  ["asyncReporter: shrinkFaults", 1],
-  ["plugins: [shrinkFaults]", 0],
-] as const)
-  test(`a property with { ${option} } fails, with ${hints} hints at the plugin`, () => {
-    const { stdout, stderr } = runScript(`${FAILING}
-      const { cause } = await fc.assert(property, { seed: 1, ${option} }).catch((error) => error);
-      console.log(cause.name)`);
-    assert.match(stdout, /^SimulationError\n/, stderr);
-    assert.is(stderr.split("ignores asyncReporter").length - 1, hints, stderr);
-  });
-
 test("runs that pass print nothing", () => {
   const { stdout, stderr } = runScript("for (const key of [0, 1, 2, 3, 4]) await write(key)");
   assert.equal([stdout, stderr], ["20\n", ""]);
