@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
+import { freePortRange } from "../../bench/cluster/ports.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import { Timestamp } from "../../engine/base/timestamp.ts";
 import { ClientError } from "../../engine/client/errors.ts";
@@ -74,7 +75,7 @@ async function checkCollection(isEnabled: boolean): Promise<void> {
     log: (_, message) => lines.push(message),
     close: () => undefined,
   };
-  const port = 20_000 + (process.pid % 20_000);
+  const port = await freePortRange(2);
   const pd = `127.0.0.1:${port}`;
   const settings = pdSettings(
     {
