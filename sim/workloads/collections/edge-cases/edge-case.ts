@@ -39,11 +39,15 @@ export class EdgeCase extends OwnCollection {
   readonly #link: Link;
 
   constructor(context: ClientContext, ports: Ports, operation: string) {
-    const link: Link = { calls: [], before: undefined };
+    const link: Link = { requests: [], before: undefined };
     const tikv: Ports["transport"]["tikv"] = async (address, call, options) => {
-      link.calls.push(call);
+      const request = { call, hasRegionError: false };
+      link.requests.push(request);
       if (link.before?.when(call) === true) await link.before.run();
-      return await ports.transport.tikv(address, call, options);
+      const answer = await ports.transport.tikv(address, call, options);
+      const response = answer.ok ? answer.reply.response : {};
+      request.hasRegionError = "regionError" in response && response.regionError !== undefined;
+      return answer;
     };
     const { txn } = libraryOf(context.world, { ...ports, transport: { ...ports.transport, tikv } });
     super({ txn, context, operation });
@@ -99,11 +103,15 @@ export class EdgeCase extends OwnCollection {
     this.#link.before = { when, run };
   }
 
-  /** The requests that `this.txn` sends during `work`. */
+  /**
+   * The requests that `this.txn` sends during `work`. One that gets a region error, as in a write
+   * stall, must be sent again, so only its repeat counts.
+   */
   async requestsOf(work: () => Promise<unknown>): Promise<readonly TikvCall[]> {
-    const first = this.#link.calls.length;
+    const first = this.#link.requests.length;
     await work();
-    return this.#link.calls.slice(first);
+    const sent = this.#link.requests.slice(first);
+    return sent.filter(({ hasRegionError }) => !hasRegionError).map(({ call }) => call);
   }
 
   expect(holds: boolean, problem: string): void {
@@ -123,7 +131,7 @@ export class EdgeCase extends OwnCollection {
 }
 
 interface Link {
-  readonly calls: TikvCall[];
+  readonly requests: { readonly call: TikvCall; hasRegionError: boolean }[];
   before:
     | { readonly when: (call: TikvCall) => boolean; readonly run: () => Promise<unknown> }
     | undefined;
