@@ -1,6 +1,6 @@
 /** An index is right, or it refuses: before its build, after a change of `of`, and under a mark. */
 import * as assert from "uvu/assert";
-import type { Key } from "../../engine/base/bytes.ts";
+import { type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { MARK_MS, whileMarked } from "../../engine/client/collections/marks.ts";
 import { DENIED, PERMISSION_DENIED } from "../../engine/protocol/status.ts";
 import { codecs, collection, subspace, type TxnClient } from "../../runtime/client/index.ts";
@@ -75,6 +75,39 @@ test("an unbuilt unique index refuses puts unless it is staged or dropped", () =
     }
     await drop;
     await older.put(other, [3], { code: "a" });
+  }));
+
+test("a build that has ended counts for a put whose transaction has used the cached definition", () =>
+  cluster.run(async (client, ports) => {
+    /** The transaction has deleted a record under a cached definition with an unfinished build. */
+    async function afterDeletion(change: object, codeOf?: typeof lower) {
+      const { prefix } = releases();
+      const key = keyToBytes(`\x02${prefix}\0\xfe` as Key);
+      const edit = async (fields: object) => {
+        const { format, indexes } = JSON.parse(keyFromBytes((await client.get(key))!));
+        await client.put(key, JSON.stringify({ format, indexes: [{ ...indexes[0], ...fields }] }));
+      };
+      await fill(client, prefix, 2, (id) => ["ada", "Bob"][id]!);
+      await edit({ state: "building" });
+      const [parcels, other] = [declare(prefix, codeOf), cluster.clientOf(ports)];
+      await parcels.delete(other, [9]);
+      await edit(change);
+      const t = await other.begin();
+      await parcels.delete(t, [0]);
+      return { parcels, t };
+    }
+    const built = await afterDeletion({ state: "ready" });
+    await failure(built.parcels.put(built.t, [2], { code: "Bob" }), "exists", /the same value/);
+    await built.parcels.put(built.t, [2], { code: "ada" });
+    await built.t.commit();
+    assert.equal(await idsOf(built.parcels.indexes.byCode.scan(client)), [1, 2]);
+    assert.equal(await built.parcels.indexes.byCode.check(client), EXACT);
+    for (const [{ parcels, t }, reason, text] of [
+      [await afterDeletion({}), "refused", UNBUILT],
+      [await afterDeletion({ state: "ready", id: "1" }), "conflict", /indexes .* have changed/],
+      [await afterDeletion({ state: "ready" }, lower), "refused", CHANGED],
+    ] as const)
+      await failure(parcels.put(t, [2], { code: "bob" }), reason, text);
   }));
 
 test("a changed `of` refuses what could be wrong, on any connection, until a build", () =>

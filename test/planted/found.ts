@@ -232,4 +232,9 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
       replace: "return gcFence >= 0n;",
     },
   ),
+  found("pinned-definition", "a cached definition refuses a put after a deletion", "collections", {
+    file: "engine/client/collections/relied-definitions.ts",
+    find: "earlier.readTs < this.#parts.startTs",
+    replace: "earlier.readTs < 0n",
+  }),
 ];

@@ -22,7 +22,7 @@ type ProblemOf = (definition: StoredDefinition) => string | undefined;
 export class ReliedDefinitions {
   readonly #parts: TransactionInternals;
   /** The indexes that the transaction's writes maintain, by the key of their definition. */
-  readonly #written = new Map<Key, StoredDefinition>();
+  readonly #written = new Map<Key, Definition>();
   #read: Set<IndexLayout> | undefined;
 
   constructor(parts: TransactionInternals) {
@@ -46,18 +46,21 @@ export class ReliedDefinitions {
     cached?: Definition,
   ): Promise<readonly StoredIndex[]> {
     const earlier = this.#written.get(layout.definitionKey);
-    if (earlier !== undefined) return accepted(earlier, problemOf);
+    if (earlier !== undefined) {
+      const isCached = earlier.readTs < this.#parts.startTs;
+      if (isCached && problemOf(earlier as StoredDefinition) !== undefined)
+        return await this.#renew(layout, options, problemOf);
+      return accepted(earlier as StoredDefinition, problemOf);
+    }
     const isUsable = cached !== undefined && problemOf(cached as StoredDefinition) === undefined;
     const definition = isUsable ? cached : await this.#load(layout, options);
     const indexes = isUsable
       ? cached.indexes!
       : accepted(definition as StoredDefinition, problemOf);
     assert(this.maintainedIn(layout) === undefined, "a transaction's writes run one at a time");
-    this.#written.set(layout.definitionKey, definition as StoredDefinition);
+    this.#written.set(layout.definitionKey, definition);
     this.#require(layout, definition, (current) =>
-      idsOf(current.indexes) === idsOf(indexes)
-        ? undefined
-        : `the indexes of ${layout.title} have changed during the transaction`,
+      idsOf(current.indexes) === idsOf(indexes) ? undefined : changedText(layout),
     );
     return indexes;
   }
@@ -83,6 +86,23 @@ export class ReliedDefinitions {
     return cached && cluster.placement.latest - cached.readTs < LEASE_TIMESTAMPS / 2n
       ? cached
       : undefined;
+  }
+
+  /**
+   * For a write that the cached definition of an earlier write would refuse. The stored definition
+   * can replace that one only if the earlier writes would have been the same under it.
+   */
+  async #renew(
+    layout: Layout,
+    options: ReadOptions,
+    problemOf: ProblemOf,
+  ): Promise<readonly StoredIndex[]> {
+    const current = await this.#load(layout, options);
+    const indexes = accepted(current as StoredDefinition, problemOf);
+    if (idsOf(indexes) !== idsOf(this.maintainedIn(layout)))
+      throw new ClientError("conflict", changedText(layout));
+    this.#written.set(layout.definitionKey, current);
+    return indexes;
   }
 
   #require(
@@ -154,6 +174,9 @@ function accepted(definition: StoredDefinition, problemOf: ProblemOf): readonly 
   if (problem !== undefined) throw new ClientError("refused", problem);
   return definition.indexes;
 }
+
+const changedText = ({ title }: Layout): string =>
+  `the indexes of ${title} have changed during the transaction`;
 
 /** What decides how a write treats each index. */
 const idsOf = (indexes: Definition["indexes"]): string | undefined =>

@@ -249,8 +249,8 @@ export class Writer {
   async #indexesFor(write: RecordWrite, options: ReadOptions): Promise<readonly StoredIndex[]> {
     const { layout } = write;
     const { cluster } = this.parts;
-    const isFirst = this.definitions.maintainedIn(layout) === undefined;
-    const cached = isFirst ? this.definitions.freshInCache(layout) : undefined;
+    const earlier = this.definitions.maintainedIn(layout);
+    const cached = earlier === undefined ? this.definitions.freshInCache(layout) : undefined;
     // A refusal must not rest on the cache, because a build may have cleared the mark since.
     let isCurrent = cached?.indexes!.every(({ spoiled }) => spoiled === undefined) === true;
     if (isCurrent && mayBeDeleted(cluster, cached!, this.parts.startTs)) {
@@ -262,6 +262,8 @@ export class Writer {
     const problemOf = (definition: StoredDefinition) => problemOfWrite(write, definition);
     const known = isCurrent ? cached : undefined;
     const all = await this.definitions.forWrite(layout, options, problemOf, known);
+    // A renewed definition may have a ready index that the earlier checks have left out.
+    if (earlier !== undefined && all !== earlier) this.#checked.clear();
     if (write.type !== "delete") this.#writable.set(layout, all);
     if (this.#checked.has(layout)) return all;
     const checks: Promise<void>[] = [];

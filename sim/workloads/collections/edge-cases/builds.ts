@@ -1,4 +1,4 @@
-/** Edge cases of a build's sorted runs, and of the survey of an index. */
+/** Edge cases of a build's sorted runs and its end, and of the survey of an index. */
 import { keyToBytes } from "../../../../engine/base/bytes.ts";
 import { dropIndex } from "../../../../engine/client/collections/maintenance.ts";
 import { deleteRecord } from "../../../../engine/client/collections/records.ts";
@@ -60,6 +60,22 @@ async function surveyOfManyEntries(e: EdgeCase): Promise<void> {
   e.expectEqual("a check after its repair", await e.check(layout, "byTag"), EXACT);
 }
 
+/** A build ends after the connection has cached its definition, and before a transaction begins. */
+const writesAfterBuild =
+  (fields: object): Story =>
+  async (e) => {
+    await e.writeAll("ab");
+    await e.editIndex(e.rival, "byCode", { state: "building" });
+    await deleteRecord(e.txn, e.layout, e.key("absent"));
+    await e.editIndex(e.rival, "byCode", { state: "ready", ...fields });
+    const writes = e.txn.transaction(async (t) => {
+      await deleteRecord(t, e.layout, e.key("a"));
+      await e.write(t, "c");
+    });
+    await e.expectOutcome("a deletion and a put after a build", writes, /^ok$/);
+    e.expectEqual("a scan after those writes", await e.ids(e.layout, "byCode"), ["b", "c"]);
+  };
+
 export const BUILDS: readonly Story[] = [
   disturbedRun("byDepot", (e) => deleteRecord(e.rival, e.layout, e.key("b")), ["a", "c"]),
   disturbedRun("byDepot", (e) => e.write(e.rival, "a", { depot: "west" }), ["b", "c", "a"]),
@@ -67,4 +83,6 @@ export const BUILDS: readonly Story[] = [
   disturbedRun("byDepot", deletePlainly, ["a", "c"]),
   undisturbedRun,
   surveyOfManyEntries,
+  writesAfterBuild({}),
+  writesAfterBuild({ id: "1" }),
 ];
