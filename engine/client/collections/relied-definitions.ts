@@ -47,8 +47,8 @@ export class ReliedDefinitions {
   ): Promise<readonly StoredIndex[]> {
     const earlier = this.#written.get(layout.definitionKey);
     if (earlier !== undefined) {
-      const isCached = earlier.readTs < this.#parts.startTs;
-      if (isCached && problemOf(earlier as StoredDefinition) !== undefined)
+      const mayBeOutdated = earlier.readTs < this.#parts.startTs;
+      if (mayBeOutdated && problemOf(earlier as StoredDefinition) !== undefined)
         return await this.#renew(layout, options, problemOf);
       return accepted(earlier as StoredDefinition, problemOf);
     }

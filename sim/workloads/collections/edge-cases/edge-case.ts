@@ -9,6 +9,7 @@ import { putRecord } from "../../../../engine/client/collections/records.ts";
 import type { Ports } from "../../../../engine/client/ports.ts";
 import type { Transaction } from "../../../../engine/client/txn/transaction.ts";
 import type { TxnClient } from "../../../../engine/client/txn/txn-client.ts";
+import type { Error as RegionError } from "../../../../engine/protocol/gen/errorpb.ts";
 import type { TikvCall } from "../../../../engine/protocol/services.ts";
 import { definitionKey, type Parcel, recordKey } from "../../../checkers/collections/model.ts";
 import { checkName } from "../../../checkers/verdict.ts";
@@ -41,12 +42,13 @@ export class EdgeCase extends OwnCollection {
   constructor(context: ClientContext, ports: Ports, operation: string) {
     const link: Link = { requests: [], before: undefined };
     const tikv: Ports["transport"]["tikv"] = async (address, call, options) => {
-      const request = { call, hasRegionError: false };
+      const request = { call, wasBusy: false };
       link.requests.push(request);
       if (link.before?.when(call) === true) await link.before.run();
       const answer = await ports.transport.tikv(address, call, options);
       const response = answer.ok ? answer.reply.response : {};
-      request.hasRegionError = "regionError" in response && response.regionError !== undefined;
+      const { regionError } = response as { readonly regionError?: RegionError };
+      request.wasBusy = regionError?.serverIsBusy !== undefined;
       return answer;
     };
     const { txn } = libraryOf(context.world, { ...ports, transport: { ...ports.transport, tikv } });
@@ -104,14 +106,14 @@ export class EdgeCase extends OwnCollection {
   }
 
   /**
-   * The requests that `this.txn` sends during `work`. One that gets a region error, as in a write
+   * The requests that `this.txn` sends during `work`. One that a busy store refuses, as in a write
    * stall, must be sent again, so only its repeat counts.
    */
   async requestsOf(work: () => Promise<unknown>): Promise<readonly TikvCall[]> {
     const first = this.#link.requests.length;
     await work();
     const sent = this.#link.requests.slice(first);
-    return sent.filter(({ hasRegionError }) => !hasRegionError).map(({ call }) => call);
+    return sent.filter(({ wasBusy }) => !wasBusy).map(({ call }) => call);
   }
 
   expect(holds: boolean, problem: string): void {
@@ -131,7 +133,7 @@ export class EdgeCase extends OwnCollection {
 }
 
 interface Link {
-  readonly requests: { readonly call: TikvCall; hasRegionError: boolean }[];
+  readonly requests: { readonly call: TikvCall; wasBusy: boolean }[];
   before:
     | { readonly when: (call: TikvCall) => boolean; readonly run: () => Promise<unknown> }
     | undefined;
