@@ -122,18 +122,21 @@ const overtakenBuild =
     await e.expectOutcome("an overtaken build", building, OVERTAKEN);
   };
 
-/** A rival changes the index while the drop waits for the leases. */
+/** A rival changes the index between the drop's first two steps. */
 const overtakenDrop =
   (change: (e: EdgeCase) => Promise<void>, outcome: RegExp): Story =>
   async (e) => {
     await e.writeAll("a");
-    const dropping = e.expectOutcome(
-      "an overtaken drop",
-      dropIndex(e.txn, e.layout, "byDepot"),
-      outcome,
+    let [hasWritten, hasRun] = [false, false];
+    e.intercept(
+      (call) => {
+        hasWritten ||= call.method === "KvPrewrite";
+        return hasWritten && !hasRun && readsOf([call], definitionKey(e.name)) > 0;
+      },
+      () => ((hasRun = true), change(e)),
     );
-    await e.clock.sleep(600, undefined);
-    await Promise.all([change(e), dropping]);
+    await e.expectOutcome("an overtaken drop", dropIndex(e.txn, e.layout, "byDepot"), outcome);
+    e.expect(hasRun, "a drop does not read the definition after its first step");
   };
 
 /** A drop was interrupted, so the build must begin anew. */
