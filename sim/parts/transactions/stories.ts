@@ -118,5 +118,8 @@ async function tell(
     story.checkReads();
     return isSettled || kind === "library";
   });
+  // A stopped log backup leaves its barrier to expire, which no barrier of this cluster does.
+  for (const id of cluster.barriers.keys())
+    if (id.startsWith("rutile-log-")) cluster.barriers.delete(id);
   if (isSettled && story.oneIn(3)) await maintain(story, keys);
 }
