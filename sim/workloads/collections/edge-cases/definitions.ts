@@ -5,6 +5,7 @@ import type { Layout } from "../../../../engine/client/collections/layout.ts";
 import { buildIndex, dropIndex } from "../../../../engine/client/collections/maintenance.ts";
 import type { Transaction } from "../../../../engine/client/txn/transaction.ts";
 import type { TxnClient } from "../../../../engine/client/txn/txn-client.ts";
+import { LEASE } from "../../../checkers/collections/calls.ts";
 import {
   definitionKey,
   entryPrefix,
@@ -122,16 +123,20 @@ const overtakenBuild =
     await e.expectOutcome("an overtaken build", building, OVERTAKEN);
   };
 
-/** A rival changes the index between the drop's first two steps. */
+/** A rival changes the index when the drop has taken its first step, and waited for the leases. */
 const overtakenDrop =
   (change: (e: EdgeCase) => Promise<void>, outcome: RegExp): Story =>
   async (e) => {
     await e.writeAll("a");
-    let [hasWritten, hasRun] = [false, false];
+    let firstStepTs: bigint | undefined;
+    let hasRun = false;
     e.intercept(
-      (call) => {
-        hasWritten ||= call.method === "KvPrewrite";
-        return hasWritten && !hasRun && readsOf([call], definitionKey(e.name)) > 0;
+      ({ method, request }) => {
+        if (method === "KvPrewrite") firstStepTs ??= request.startVersion;
+        if (firstStepTs === undefined || hasRun) return false;
+        if (method !== "KvGet" || request.key !== definitionKey(e.name)) return false;
+        e.expect(request.version - firstStepTs > LEASE, "a drop does not wait for the leases");
+        return true;
       },
       () => ((hasRun = true), change(e)),
     );
