@@ -21,6 +21,7 @@ export const RELEASES = {
   "0.11.0": { commit: "31af3f67", level: 11, variable: "RUTILE_RELEASED_0_11_0" },
   "0.12.0": { commit: "57da2267", level: 11, variable: "RUTILE_RELEASED_0_12_0" },
   "0.13.0": { commit: "02bc74e6", level: 11, variable: "RUTILE_RELEASED_0_13_0" },
+  "0.14.0": { commit: "28016906", level: 12, variable: "RUTILE_RELEASED_0_14_0" },
 } as const;
 
 export type Release = keyof typeof RELEASES;

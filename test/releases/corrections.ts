@@ -1,7 +1,6 @@
 /** The results of releases that later builds have corrected. Any other difference is a failure. */
 import type { Release } from "../../bench/released.ts";
 import type { Difference } from "./transcript.ts";
-import { TYPED_CORRECTIONS } from "./typed/corrections.ts";
 
 export interface Correction {
   /** Those that have the wrong result. */
@@ -10,11 +9,15 @@ export interface Correction {
   readonly matches: (difference: Difference) => boolean;
 }
 
-const CORRECTIONS: readonly Correction[] = [...TYPED_CORRECTIONS];
+const CORRECTIONS: readonly Correction[] = [];
 
 /** `version` is that of the older build. */
-export const correctionOf = (version: string, difference: Difference): Correction | undefined =>
-  CORRECTIONS.find(
+export const correctionOf = (
+  version: string,
+  difference: Difference,
+  corrections: readonly Correction[] = CORRECTIONS,
+): Correction | undefined =>
+  corrections.find(
     ({ releases, matches }) =>
       releases.includes(version as Release) &&
       difference.older.call === difference.newer.call &&

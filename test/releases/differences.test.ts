@@ -1,6 +1,6 @@
 import { equal, is } from "uvu/assert";
 import { suite } from "../harness.ts";
-import { correctionOf } from "./corrections.ts";
+import { type Correction, correctionOf } from "./corrections.ts";
 import { differences, type Transcript } from "./transcript.ts";
 
 const test = suite("releases/differences");
@@ -18,19 +18,24 @@ test("only an added field is no difference", () => {
     is(differences(caseOf(null), other).length, 1);
 });
 
-test("a correction needs its release and its direction", () => {
-  const isCorrected = (version: string, call: string, before: string, after: string): boolean => {
-    const [older, newer] = [before, after].map((line) => ({ call, result: [line] }));
-    return (
-      correctionOf(version, { name: "one", earlier: [], older: older!, newer: newer! }) !==
-      undefined
-    );
+test("a correction needs its release, its call and its direction", () => {
+  const correction: Correction = {
+    releases: ["0.13.0"],
+    text: "a wrong value was returned",
+    matches: ({ newer }) => newer.result === "refusal",
   };
-  const refusal = "[ 'misuse', 'a schema that transforms values needs a version' ]";
-  is(isCorrected("0.13.0", "get with clock", "value", refusal), true);
-  is(isCorrected("0.13.0", "get with date", "value", refusal), false);
-  is(isCorrected("0.13.0", "get with clock", refusal, "value"), false);
-  is(isCorrected("0.14.0", "get with clock", "value", refusal), false);
+  const isCorrected = (version: string, call: string, before: string, after: string): boolean => {
+    const [older, newer] = [
+      { call: "get", result: before },
+      { call, result: after },
+    ];
+    const difference = { name: "one", earlier: [], older, newer };
+    return correctionOf(version, difference, [correction]) !== undefined;
+  };
+  is(isCorrected("0.13.0", "get", "value", "refusal"), true);
+  is(isCorrected("0.13.0", "put", "value", "refusal"), false);
+  is(isCorrected("0.13.0", "get", "refusal", "value"), false);
+  is(isCorrected("0.14.0", "get", "value", "refusal"), false);
 });
 
 test.run();

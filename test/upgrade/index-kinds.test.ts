@@ -41,17 +41,17 @@ for (const release of releasesSince("0.13.0")) {
       for (const index of Object.values(articles.indexes))
         deepStrictEqual(await index.check(client), { missing: 0, stale: 0, duplicates: 0 });
     }));
-
-  test(`${release}: entries that were stored without the record's key are refused until a build`, () =>
-    withCopy(release, async (client, { drafts }) => {
-      const { bySlug } = drafts.indexes;
-      const refused = { reason: "refused", message: /bySlug\.build/ };
-      await rejects(bySlug.page(client, { prefix: ["south", "slug 7"] }), refused);
-      await rejects(bySlug.count(client, { prefix: ["south"] }), refused);
-      await rejects(drafts.delete(client, ["south", 7]), refused);
-      await bySlug.build(client);
-      equal(await bySlug.count(client, { prefix: ["south"] }), ARTICLE_IDS.length);
-    }));
 }
+
+test("0.13.0: entries that were stored without the record's key are refused until a build", () =>
+  withCopy("0.13.0", async (client, { drafts }) => {
+    const { bySlug } = drafts.indexes;
+    const refused = { reason: "refused", message: /bySlug\.build/ };
+    await rejects(bySlug.page(client, { prefix: ["south", "slug 7"] }), refused);
+    await rejects(bySlug.count(client, { prefix: ["south"] }), refused);
+    await rejects(drafts.delete(client, ["south", 7]), refused);
+    await bySlug.build(client);
+    equal(await bySlug.count(client, { prefix: ["south"] }), ARTICLE_IDS.length);
+  }));
 
 test.run();

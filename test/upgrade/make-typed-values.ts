@@ -10,11 +10,12 @@ const forms: StoredForm[] = [];
 for (const release of Object.keys(RELEASES).filter((name) => semver.gte(name, "0.5.0"))) {
   const cli = pathToFileURL(releasedCli(release as Release)!);
   const { codecs, subspace } = await import(new URL("client/index.js", cli).href);
-  for (const [program, { schema, fields, input }] of Object.entries(PROGRAMS)) {
+  for (const [program, { schema, fields, input, lastRelease }] of Object.entries(PROGRAMS)) {
+    if (semver.gt(release, lastRelease ?? release)) continue;
     for (const codec of ["json", "msgpack"] as const) {
       const cell = { bytes: new Uint8Array(0) };
-      const space = subspace("any", { key: [], value: codecs[codec](schema), ...fields });
       try {
+        const space = subspace("any", { key: [], value: codecs[codec](schema), ...fields });
         await space["putInput" in space ? "putInput" : "put"](clientOf(cell), [], input);
       } catch (error) {
         console.log(`${release} refuses ${program} (${codec}): ${String(error)}`);

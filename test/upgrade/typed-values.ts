@@ -29,6 +29,8 @@ export interface Program {
   readonly expected: unknown;
   /** Set if the schema does not accept its own result. */
   readonly isReadOnly?: boolean;
+  /** Set if releases after this one store only the fields of `output`. */
+  readonly lastRelease?: string;
   /** The schema at the time of the read, if it has changed. */
   readonly laterSchema?: StandardSchema;
   /** The fields after the upgrade steps. Without them, the old declaration must read it. */
@@ -178,6 +180,7 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
     schema: z.object({ name: text, nick: text }),
     fields: { output: z.object({ name: text }) },
     upgraded: { output: z.object({ name: text, nick: text }), version: 1 },
+    lastRelease: "0.13.0",
     ...unchanged({ name: "Ada", nick: "A" }),
   },
   "version 1": {
