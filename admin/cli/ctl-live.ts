@@ -222,6 +222,10 @@ function addLiveCommands(ctl: Command): void {
       CF,
       new Option("--overwrite", "replace the values of keys that exist"),
       repairOption().conflicts("collection"),
+      new Option(
+        "--allow-unversioned",
+        "accept stored records without a version, which programs take for old ones and migrate",
+      ).conflicts(["raw", "collection"]),
       KEYSPACE,
       EMBEDDED,
     ],

@@ -47,10 +47,16 @@ export async function sampledVersions(
 
 /**
  * Whether the collection stores a version with its values, as all with JSON or MessagePack do. One
- * without records counts as such.
+ * without records gets the answer `ifEmpty`.
  */
-export const hasVersions = async (target: Target, prefix: Key): Promise<boolean> =>
-  (await sampledVersions(target, prefix)).at(-1) !== 0;
+export async function hasVersions(
+  target: Target,
+  prefix: Key,
+  ifEmpty: boolean = true,
+): Promise<boolean> {
+  const highest = (await sampledVersions(target, prefix)).at(-1);
+  return highest === undefined ? ifEmpty : highest > 0;
+}
 
 /** Throws if a plain put of `value`, or without one a delete, would spoil a collection. */
 export async function guardWrite(

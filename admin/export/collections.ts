@@ -3,12 +3,10 @@
  * as the file's, and finds the indexes that the import leaves wrong.
  *
  * An index stays right if the file has the whole collection, and changes no record of the target.
- * No line says that a file is whole. It counts as whole for an index if it has the definition, and
- * if the index's entries point to records between its first and its last one.
+ * Only a matching digest says that a file is whole, and names the range for which that holds.
  */
 import { isDeepStrictEqual } from "node:util";
-import { inRange, type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
-import type { KeyRange } from "../../engine/base/range.ts";
+import { type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { definitionKeyOf } from "../../engine/client/collections/layout.ts";
 import type { Spoiling } from "../../engine/client/collections/marks.ts";
 import { possiblePrefixes, unlessDenied } from "../../engine/client/collections/nesting.ts";
@@ -28,38 +26,27 @@ import {
 } from "../../runtime/backup/collection-definitions.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { hasVersions, lacksVersion, meaningError } from "../collections/guard.ts";
+import type { LineDigest } from "./digest.ts";
 import type { NumberedPair } from "./reader.ts";
-
-/** The least and the greatest of some keys. */
-interface Span {
-  readonly first: Key;
-  readonly last: Key;
-}
-
-/** An index of the file's definition. */
-interface FileIndex {
-  readonly index: DefinedIndex;
-  readonly entries: KeyRange;
-  /** The records to which its entries in the file point. */
-  pointsTo?: Span;
-}
 
 interface Collection {
   readonly prefix: Key;
   readonly definitionKey: Key;
-  inFile?: readonly FileIndex[];
+  inFile?: Definition;
   /** The file's definition, unless the target keeps its own. It is stored after all other keys. */
   definition?: Uint8Array | undefined;
   inTarget?: Definition | undefined;
   /** Whether the target has records that the file's entries may not describe. */
   hasOtherRecords?: boolean;
-  /** Whether the target stores a version with its records. Undefined until a line needs it. */
+  /** Whether a record of the file has a version. */
   hasVersions?: boolean;
-  /** The records in the file. */
-  records?: Span;
+  /** The first record without a version that the import would write. */
+  unversioned?: { readonly line: number; readonly isJson: boolean };
   /** Whether the import writes or deletes one of its keys. */
   isChanged?: boolean;
 }
+
+type FileDigest = Pick<LineDigest, "state" | "whole">;
 
 /** Each takes about 1 KiB of memory. */
 const MAX_COLLECTIONS = 100_000;
@@ -67,9 +54,11 @@ const MAX_COLLECTIONS = 100_000;
 const MAX_READ_PREFIXES = 10_000;
 /** A user who may read nothing would otherwise be refused once for each key. */
 const MAX_HIDDEN_PREFIXES = 64;
+const OPEN_OBJECT = 0x7b;
 
 export class ImportedCollections {
   readonly #overwrite: boolean;
+  readonly #digest: FileDigest;
   readonly #collections = new Map<Key, Collection>();
   /** The prefixes whose definitions the user may not read. */
   readonly #hidden = new Set<Key>();
@@ -77,7 +66,9 @@ export class ImportedCollections {
   /** The definitions and positions of builds that stay as the target has them. */
   readonly #keptKeys = new Set<Key>();
 
-  constructor(overwrite: boolean) {
+  /** `digest` is read after the first pass. */
+  constructor(overwrite: boolean, digest: FileDigest) {
+    this.#digest = digest;
     this.#overwrite = overwrite;
   }
 
@@ -89,7 +80,7 @@ export class ImportedCollections {
       const definition = parseDefinition(value);
       if (definition === undefined) continue;
       const collection = this.#collectionOf(prefix);
-      collection.inFile = definition.map((index) => ({ index, entries: entriesOf(prefix, index) }));
+      collection.inFile = definition;
       collection.definition = new Uint8Array(value);
     }
   }
@@ -112,9 +103,9 @@ export class ImportedCollections {
       for (const prefix of prefixes[i]!) {
         const collection = this.#collections.get(prefix);
         if (collection === undefined) continue;
-        if (target === undefined) collection.isChanged = true;
-        if (pair.key !== collection.definitionKey) notePair(collection, pair);
-        else if (collection.inFile === undefined) continue;
+        if (pair.key < collection.definitionKey)
+          collection.hasVersions ||= !lacksVersion(pair.value);
+        else if (pair.key > collection.definitionKey || collection.inFile === undefined) continue;
         else if (this.#overwrite || collection.inTarget === undefined) replaced.push(collection);
         else this.#keepDefinition(collection, pair.line);
       }
@@ -140,7 +131,9 @@ export class ImportedCollections {
       .map((collection) => ({
         prefix: collection.prefix,
         during: namesOf(collection.inTarget ?? []),
-        after: namesOf(this.#indexesOf(collection)).filter((name) => !staysRight(collection, name)),
+        after: namesOf(this.#indexesOf(collection)).filter(
+          (name) => !this.#staysRight(collection, name),
+        ),
         known: collection.inTarget && namesOf(collection.inTarget),
         definition: collection.definition,
       }))
@@ -150,40 +143,39 @@ export class ImportedCollections {
   /** Follows `compare` of the batch that has these pairs. */
   noteChanges(pairs: readonly NumberedPair[]): void {
     if (this.#collections.size === 0) return;
-    for (const prefix of new Set(pairs.flatMap(({ key }) => possiblePrefixes(key)))) {
-      const collection = this.#collections.get(prefix);
-      if (collection !== undefined) collection.isChanged = true;
+    for (const { key, value, line } of pairs) {
+      let innermost: Collection | undefined;
+      for (const prefix of possiblePrefixes(key)) {
+        const collection = this.#collections.get(prefix);
+        if (collection !== undefined) (innermost = collection).isChanged = true;
+      }
+      if (innermost !== undefined && key < innermost.definitionKey && lacksVersion(value))
+        innermost.unversioned ??= { line, isJson: value[0] === OPEN_OBJECT };
     }
   }
 
   /**
-   * Refuses a record that is not in its stored form. Follows `compare`. A file with the
-   * collection's definition comes from an export, in which the records that were adopted from a
-   * subspace lack a version. Such a record is refused only if it would replace one with a version.
+   * Refuses a record without a version in a collection that has versions. Records that were adopted
+   * from a subspace rightly lack one, but only an unedited export of the collection shows that.
+   * Follows the second pass.
    */
-  async refuseUnversioned(target: Target, pairs: readonly NumberedPair[]): Promise<void> {
-    if (this.#collections.size === 0) return;
-    const exported = new Map<Key, { readonly prefix: Key; readonly line: number }>();
-    for (const { key, line } of pairs.filter(({ value }) => lacksVersion(value))) {
-      const prefix = possiblePrefixes(key).findLast((one) => this.#collections.has(one));
-      const collection = prefix && this.#collections.get(prefix);
-      if (!collection || key >= collection.definitionKey) continue;
-      if (collection.inFile !== undefined) exported.set(key, { prefix, line });
-      else if ((collection.hasVersions ??= await hasVersions(target, prefix)))
-        throw meaningError(prefix, `line ${line}: `);
+  async refuseUnversioned(target: Target | undefined): Promise<void> {
+    const { state } = this.#digest;
+    for (const collection of this.#collections.values()) {
+      const { prefix, unversioned, inFile, inTarget } = collection;
+      if (unversioned === undefined || (inFile !== undefined && state === "matching")) continue;
+      // An edit may have removed the version of every record.
+      const isVersioned =
+        collection.hasVersions === true ||
+        inFile?.some(({ version }) => Number(version) > 1) === true ||
+        (state === "edited" && unversioned.isJson) ||
+        (inTarget !== undefined && (await hasVersions(target!, prefix, inFile === undefined)));
+      if (!isVersioned) continue;
+      const error = meaningError(prefix, `line ${unversioned.line}: `);
+      error.message +=
+        " with a file of plain records. If it is such an old value, as an export has written it, add --allow-unversioned";
+      throw error;
     }
-    if (!this.#overwrite || exported.size === 0) return;
-    const stored = await target.client.batchGet(
-      [...exported.keys()].map(keyToBytes),
-      target.options,
-    );
-    const replaced = stored.find(({ value }) => !lacksVersion(value));
-    if (replaced === undefined) return;
-    const { prefix, line } = exported.get(keyFromBytes(replaced.key))!;
-    const error = meaningError(prefix, `line ${line}: `);
-    error.message +=
-      " (if the file is an unedited export, import it into a new --data-dir, and export that with --collection)";
-    throw error;
   }
 
   indexesToBuild(after: "complete" | "stopped"): IndexesToBuild {
@@ -191,17 +183,32 @@ export class ImportedCollections {
     const affected = changed.map((collection) => ({
       prefix: collection.prefix,
       indexes: this.#indexesOf(collection).filter(
-        ({ name }) => after === "stopped" || !staysRight(collection, name),
+        ({ name }) => after === "stopped" || !this.#staysRight(collection, name),
       ),
     }));
     return toBuild(affected);
   }
 
   /** The indexes of both definitions, each in the state that it has after the import. */
-  #indexesOf({ inFile = [], inTarget = [] }: Collection): Definition {
-    const saved = inFile.map(({ index }) => index);
+  #indexesOf({ inFile: saved = [], inTarget = [] }: Collection): Definition {
     const all = this.#overwrite ? [...inTarget, ...saved] : [...saved, ...inTarget];
     return [...new Map(all.map((index) => [index.name, index])).values()];
+  }
+
+  /** Whether the index is as right after a complete import as it was in the file's database. */
+  #staysRight({ prefix, inFile, inTarget, hasOtherRecords }: Collection, name: string): boolean {
+    const { whole } = this.#digest;
+    const saved = inFile?.find((index) => index.name === name);
+    if (whole === undefined || saved === undefined || hasOtherRecords === true) return false;
+    if (whole.start > prefix || (whole.end !== "" && whole.end < entriesOf(prefix, saved).end))
+      return false;
+    const present = inTarget?.find((index) => index.name === name);
+    // The entries of an unfinished build are incomplete, and another version may compute others.
+    return (
+      present === undefined ||
+      (present.state === "ready" &&
+        isDeepStrictEqual(withoutHistory(present), withoutHistory(saved)))
+    );
   }
 
   async #readDefinitions(target: Target, prefixes: ReadonlySet<Key>): Promise<void> {
@@ -247,8 +254,7 @@ export class ImportedCollections {
   }
 
   #keepDefinition(collection: Collection, line: number): void {
-    const { prefix, inFile = [], inTarget = [] } = collection;
-    const saved = inFile.map(({ index }) => index);
+    const { prefix, inFile: saved = [], inTarget = [] } = collection;
     if (!isDeepStrictEqual(declarationsOf(saved), declarationsOf(inTarget))) {
       throw new CommandError(
         EXIT.refused,
@@ -279,37 +285,6 @@ function hiddenError(prefix: Key): CommandError {
     EXIT.refused,
     `permission denied: the import must read whether ${collectionText(prefix)} is a collection, whose indexes it would spoil (import as a user who may write that prefix, or grant write on the definition alone, with --encoding hex --prefix ${key})`,
   );
-}
-
-function notePair(collection: Collection, { key, value }: NumberedPair): void {
-  const { prefix, inFile = [] } = collection;
-  if (key < collection.definitionKey) collection.records = extended(collection.records, key);
-  const owner = inFile.find(({ entries }) => inRange(key, entries.start, entries.end));
-  if (owner !== undefined)
-    owner.pointsTo = extended(owner.pointsTo, (prefix + keyFromBytes(value)) as Key);
-}
-
-const extended = (span: Span | undefined, key: Key): Span => ({
-  first: span === undefined || key < span.first ? key : span.first,
-  last: span === undefined || key > span.last ? key : span.last,
-});
-
-/** Whether the index is as right after a complete import as it was in the file's database. */
-function staysRight(collection: Collection, name: string): boolean {
-  const { inFile, inTarget, hasOtherRecords, records } = collection;
-  const saved = inFile?.find(({ index }) => index.name === name);
-  if (saved === undefined || hasOtherRecords === true) return false;
-  const present = inTarget?.find((index) => index.name === name);
-  // The entries of an unfinished build are incomplete, and another version may compute others.
-  if (
-    present !== undefined &&
-    !isDeepStrictEqual(withoutHistory(present), withoutHistory(saved.index))
-  )
-    return false;
-  if (present !== undefined && present.state !== "ready") return false;
-  const { pointsTo } = saved;
-  if (records === undefined || pointsTo === undefined) return records === pointsTo;
-  return records.first <= pointsTo.first && pointsTo.last <= records.last;
 }
 
 async function firstKey({ client, options }: Target, from: Key, to: Key): Promise<Key | null> {

@@ -22,12 +22,20 @@ export interface ExportFlags extends DataSetFlags, RangeFlags {
   readonly skipDamaged?: true;
 }
 
+const OTHER_FORMATS = /\.(csv|tsv|xlsx?|parquet|sql|gz|zip)$/i;
+
 export async function exportKeys(path: string, flags: ExportFlags): Promise<void> {
   const range = readRange(flags);
   checkOutput(path, flags);
   let keys = 0;
-  const write: Write = async (pages, count) => {
-    keys = await writeLines(path, { noun: "key", pages, lineOf: formatRecord, count });
+  const write: Write = async (pages, { count, hasLoss }) => {
+    keys = await writeLines(path, {
+      noun: "key",
+      pages,
+      lineOf: formatRecord,
+      count,
+      lastLine: (digest) => digest.lastLine(hasLoss?.() === true ? undefined : range),
+    });
   };
   const { readTs, lost } = await (flags.skipDamaged ? readDamaged : readAll)(flags, range, write);
   const when = readTs === undefined ? "" : ` at ${readTs}`;
@@ -45,6 +53,8 @@ export async function exportKeys(path: string, flags: ExportFlags): Promise<void
 
 export function checkOutput(path: string, flags: ExportFlags): void {
   if (path === "") usage("the file name is empty");
+  if (OTHER_FORMATS.test(path))
+    usage(`an export writes JSON Lines, which ${path} does not suggest: end the name with .jsonl`);
   if (path !== STANDARD_STREAM && existsSync(path)) usage(`${path} exists already`);
   checkEmbedded(flags);
 }
@@ -57,7 +67,11 @@ export async function timestampOf(data: DataSet, flags: ExportFlags): Promise<Ti
 }
 
 type Pages = AsyncIterable<readonly Pair[]>;
-type Write = (pages: Pages, count?: Lines<Pair>["count"]) => Promise<void>;
+/** `hasLoss` is called after the last page. */
+type Write = (
+  pages: Pages,
+  about: Pick<Lines<Pair>, "count"> & { readonly hasLoss?: () => boolean },
+) => Promise<void>;
 
 interface Outcome {
   readonly readTs?: Timestamp;
@@ -79,7 +93,9 @@ const readAll = (flags: ExportFlags, range: KeyRange, write: Write): Promise<Out
     }
     const at = await timestampOf(data, flags);
     const { count } = data;
-    await data.keep(at, () => write(data.scan(at), count && ((signal) => count(at, signal))));
+    await data.keep(at, () =>
+      write(data.scan(at), { count: count && ((signal) => count(at, signal)) }),
+    );
     return flags.raw ? {} : { readTs: at };
   });
 
@@ -92,7 +108,7 @@ async function readDamaged(flags: ExportFlags, range: KeyRange, write: Write): P
   async function* pages(): Pages {
     for await (const pair of pairs) yield [pair];
   }
-  await write(pages());
+  await write(pages(), { hasLoss: () => ranges.length > 0 });
   const shown = (key: Key): string => (key === "" ? "" : formatKey(key, flags));
   return { lost: ranges.map(({ start, end }) => ({ start: shown(start), end: shown(end) })) };
 }

@@ -20,6 +20,7 @@ import { repairOfFlags } from "../collections/option.ts";
 import { print } from "../ctl/live/output.ts";
 import { ImportedCollections } from "./collections.ts";
 import { type DataSet, type DataSetFlags, withDataSet, withNewDataSet } from "./data-set.ts";
+import { LineDigest } from "./digest.ts";
 import { Extremes, isRefusal, namingLine } from "./extremes.ts";
 import { Input } from "./input.ts";
 import { type NumberedPair, readBatches } from "./reader.ts";
@@ -29,11 +30,13 @@ import { Spool } from "./spool.ts";
 export interface ImportFlags extends DataSetFlags {
   readonly overwrite?: true;
   readonly repair?: string;
+  readonly allowUnversioned?: true;
 }
 
 interface Job {
   readonly data: DataSet;
   readonly overwrite: boolean;
+  readonly allowsUnversioned: boolean;
   readonly collections: ImportedCollections;
   readonly input: Input;
   readonly isLive: (pair: NumberedPair) => boolean;
@@ -46,6 +49,9 @@ interface Job {
 type Part = Readonly<Record<"batch" | "live" | "expired", readonly NumberedPair[]>>;
 
 const NOTHING_IMPORTED = "nothing was imported";
+const EDITED = "the lines do not match the export's digest: some were changed, added or removed";
+const WITHOUT_DIGEST =
+  "the file does not end with an export's digest: it was written by hand or before release 0.15.0, or is cut off";
 /** Less is not worth the tables, and leaves a new directory open to other processes meanwhile. */
 const MIN_INGESTED_BYTES = 1 << 20;
 
@@ -54,10 +60,14 @@ export async function importKeys(path: string, flags: ImportFlags): Promise<void
   const status = { progress: NOTHING_IMPORTED };
   const isRaw = flags.raw === true;
   const repair = await repairOfFlags(flags);
-  const input = new Input(path, "key", (chunks) => readBatches(chunks, isRaw));
+  const digest = new LineDigest();
+  let passes = 0;
+  const input = new Input(path, "key", (chunks) =>
+    readBatches(chunks, isRaw, passes++ === 0 ? digest : undefined),
+  );
   const digests = new Spool();
   const overwrite = flags.overwrite === true;
-  const collections = new ImportedCollections(overwrite);
+  const collections = new ImportedCollections(overwrite, digest);
   let indexes = NO_INDEXES;
   try {
     for await (const batch of input.read()) if (!isRaw) collections.findDefinitions(batch);
@@ -66,6 +76,7 @@ export async function importKeys(path: string, flags: ImportFlags): Promise<void
       const job: Job = {
         data,
         overwrite,
+        allowsUnversioned: flags.allowUnversioned === true,
         collections,
         input,
         isLive: ({ expiresAtMs }) => expiresAtMs === 0 || expiresAtMs > nowMs,
@@ -74,6 +85,8 @@ export async function importKeys(path: string, flags: ImportFlags): Promise<void
       };
       const largest = await check(job, new RepeatFinder(digests));
       indexes = collections.indexesToBuild("complete");
+      if (digest.state === "edited") warn(EDITED);
+      else if (digest.state === "absent" && indexes.collections.length > 0) warn(WITHOUT_DIGEST);
       if (repair === undefined) indexWarnings(indexes, "import").forEach(warn);
       await writeMarked(job, largest);
       if (repair === undefined || data.target === undefined) return;
@@ -124,11 +137,11 @@ async function check(job: Job, repeats: RepeatFinder): Promise<NumberedPair | un
     else {
       if (data.target !== undefined) await collections.compare(data.target, batch);
       if (!overwrite) written = await data.missing(collections.withoutKept(live));
-      collections.noteChanges(overwrite ? batch : written);
-      if (data.target !== undefined) await collections.refuseUnversioned(data.target, written);
     }
+    collections.noteChanges(overwrite && data.ingest === undefined ? batch : written);
     extremes.add(written);
   }
+  if (!job.allowsUnversioned) await collections.refuseUnversioned(data.target);
   const repeat = repeats.first();
   if (repeat !== undefined) {
     const text = `line ${repeat.line}: line ${repeat.earlierLine} has the same key with another value`;

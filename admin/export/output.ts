@@ -8,6 +8,7 @@ import { problemOf } from "../../runtime/problem.ts";
 import { canRedraw } from "../../runtime/progress-line.ts";
 import { counted, reportProgress } from "../backup/progress.ts";
 import { usage } from "../ctl/live/input.ts";
+import { LineDigest } from "./digest.ts";
 import { STANDARD_STREAM } from "./reader.ts";
 
 export interface Lines<T> {
@@ -17,6 +18,8 @@ export interface Lines<T> {
   readonly lineOf: (item: T) => string;
   /** The number of all items. It costs a scan, so only a long export on a terminal asks for it. */
   readonly count?: ((signal: AbortSignal) => Promise<number>) | undefined;
+  /** Makes a line that follows those of the items. */
+  readonly lastLine?: (digest: LineDigest) => string;
 }
 
 const WRITE_CHARACTERS = 64 << 10;
@@ -25,22 +28,25 @@ const COUNT_AFTER_MS = 2000;
 /** Returns the number of lines. */
 export async function writeLines<T>(
   path: string,
-  { noun, pages, lineOf, count }: Lines<T>,
+  { noun, pages, lineOf, count, lastLine }: Lines<T>,
 ): Promise<number> {
   let done = 0;
   let total: number | undefined;
   async function* texts(): AsyncGenerator<string> {
+    const digest = lastLine && new LineDigest();
     let text = "";
     for await (const page of pages) {
       for (const item of page) {
         done += 1;
         text += `${lineOf(item)}\n`;
         if (text.length < WRITE_CHARACTERS) continue;
+        digest?.add(text);
         yield text;
         text = "";
       }
     }
-    yield text;
+    digest?.add(text);
+    yield digest ? `${text}${lastLine(digest)}\n` : text;
   }
   const ended = new AbortController();
   // If the count fails, the progress has no total.
@@ -70,7 +76,7 @@ async function writeOutput(texts: AsyncIterable<string>): Promise<void> {
   }
 }
 
-/** The file gets its name only when it is complete: no line marks the end of an export. */
+/** The file gets its name only when it is complete. */
 async function writeNewFile(path: string, texts: AsyncIterable<string>): Promise<void> {
   const partial = `${path}.${process.pid}.partial`;
   try {

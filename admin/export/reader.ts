@@ -5,6 +5,7 @@ import type { Key } from "../../engine/base/bytes.ts";
 import type { Pair } from "../../engine/client/bytes.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
 import { usage } from "../ctl/live/input.ts";
+import { LineDigest } from "./digest.ts";
 import { parseRecord } from "./record.ts";
 import { encodingOf } from "../../runtime/text-file.ts";
 
@@ -42,9 +43,14 @@ const BATCH_BYTES = 256 << 10;
  * In the file's order. No batch has a key twice, and a large pair has a batch of its own. A bad
  * line is an error with its number.
  */
-export const readBatches = (chunks: Chunks, isRaw: boolean = false): Batches =>
+export const readBatches = (
+  chunks: Chunks,
+  isRaw: boolean = false,
+  digest: LineDigest = new LineDigest(),
+): Batches =>
   batchesOf(
     parsedLines(blocksOf(chunks), (text, line) => {
+      if (digest.read(text)) return undefined;
       const { key, value, expiresAtMs } = parseRecord(text, isRaw);
       return { key, value, expiresAtMs, line };
     }),
@@ -76,7 +82,7 @@ export async function* batchesOf(groups: AsyncIterable<readonly NumberedPair[]>)
 /** Applies `parse` to each line that is not blank, and adds the line's number to its errors. */
 export async function* parsedLines<T>(
   blocks: AsyncIterable<Block>,
-  parse: (text: string, line: number) => T,
+  parse: (text: string, line: number) => T | undefined,
 ): AsyncGenerator<readonly T[]> {
   for await (const { line: first, content } of blocks) {
     const parsed: T[] = [];
@@ -86,7 +92,8 @@ export async function* parsedLines<T>(
       for (const whole of isHarmless ? content.toString().split("\n") : checkedLines(content)) {
         // This also removes a carriage return and a byte order mark.
         const text = whole.trim();
-        if (text !== "") parsed.push(parse(text, line));
+        const item = text === "" ? undefined : parse(text, line);
+        if (item !== undefined) parsed.push(item);
         line += 1;
       }
     } catch (error) {

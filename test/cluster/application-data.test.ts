@@ -1,4 +1,5 @@
 /** The tools on the data of an application with subspaces, embedded and in a keyspace. */
+import { hash } from "node:crypto";
 import { execFile } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -84,7 +85,7 @@ test("ctl and grants take and show tuples", async () => {
 
 test("import and export destroy nothing without --overwrite", async () => {
   writeFileSync(join(cwd, "bad"), `${file("all").replaceAll("links", "new")}{"key":`);
-  assert.match(await rutile(`ctl import bad ${SHOP}`, 2), /line 1502: .*nothing was imported/);
+  assert.match(await rutile(`ctl import bad ${SHOP}`, 2), /line 1503: .*nothing was imported/);
   assert.is(await client.get("\x02new\x00\x14"), undefined);
   const lines = '{"key":["links",0],"value":"x"}\n{"key":"old","value":"","expiresAtMs":1e12}';
   assert.match(
@@ -108,7 +109,8 @@ test("raw keys keep their expiry", async () => {
     '{"key":"b","value":"2"}\n',
   ];
   await rutile(`ctl import - --raw ${SHOP}`, 0, b + a);
-  assert.is(await rutile(`ctl export - --raw --json ${SHOP}`), a + b);
+  const digest = `{"sha256":"${hash("sha256", a + b)}","range":["",""]}\n`;
+  assert.is(await rutile(`ctl export - --raw --json ${SHOP}`), a + b + digest);
   await rutile(`ctl import - --raw ${SHOP}`, 0, '{"key":"far","value":"","expiresAtMs":1e15}');
 });
 

@@ -189,16 +189,35 @@ test("without --collection, only the stored form of a record is imported", async
   await ctl.says(`import ${saved(`${HEAD}\na,3,c3,1,`)} ${ITEMS}`, /^4 .*ctl migrate.*nothing was/);
 });
 
-test("a whole export cannot replace a record with one that lacks its version", async () => {
-  const [ctl, other] = [database(), database()];
+test("only an unedited export or an option stores a record without its version", async () => {
+  const [ctl, adopted] = [database(), database()];
   await ctl(`import ${saved(`${HEAD}\na,1,c1,1,\na,2,c2,1,`)} ${ITEMS}`);
-  const whole = join(folder, "whole.jsonl");
+  const [whole, again] = [join(folder, "whole.jsonl"), join(folder, "again.jsonl")];
   await ctl(`export ${whole}`);
-  const edited = saved(readFileSync(whole, "utf8").replace("rutile/v1 ", ""));
-  await ctl.says(`import ${edited} --overwrite`, /^4 .*line 1: .*lacks the version.*nothing was/);
-  // The export of a collection that has adopted a record looks the same.
-  await other.says(`import ${edited}`, /^0 imported 5 keys/);
-  await other.says(`import ${edited} --overwrite`, /imported 5 keys/);
+  const text = readFileSync(whole, "utf8");
+  const edited = saved(text.replace("rutile/v1 ", ""));
+  const refusal = /^4 .*line 1: .*lacks the version.*--allow-unversioned; nothing was/;
+  await ctl.says(`import ${edited} --overwrite`, refusal);
+  await adopted.says(`import ${edited}`, refusal);
+  await adopted.says(`import ${saved(text.replaceAll("rutile/v1 ", ""))}`, refusal);
+  await adopted.says(
+    `import ${saved(text.replace("rutile/v1 ", "").replace(/\{"sha256.*/, ""))}`,
+    refusal,
+  );
+  await adopted.says(
+    `import ${edited} --allow-unversioned`,
+    /do not match.*5 keys; 1 index needs/s,
+  );
+  await adopted(`export ${again}`);
+  await database().says(`import ${again}`, /^0 imported 5 keys\n/);
+  const fromWindows = Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n")}`, "utf16le");
+  await database().says(`import ${saved(fromWindows)}`, /^0 imported 5 keys\n/);
+});
+
+test("an export refuses a name that promises another format", async () => {
+  const file = join(folder, "copy.CSV");
+  for (const more of ["", ` ${through("items")}`])
+    await database().says(`export ${file}${more}`, /^2 .*writes JSON Lines.*\.jsonl/);
 });
 
 test.run();

@@ -1,4 +1,5 @@
 /** An import of ascending keys into a new embedded database ingests tables. */
+import { hash } from "node:crypto";
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -49,7 +50,9 @@ test("a new database appears with all keys, or not at all", () => {
   const { stdout } = ctl("import", fileOf([expired, ...LINES]), "--data-dir", path);
   assert.is(stdout, "imported 3,000 keys; 1 key had expired\n");
   assert.ok(readdirSync(join(path, "store")).some((name) => name.startsWith("table-")));
-  assert.is(ctl("export", "-", "--data-dir", path).stdout, `${LINES.join("\n")}\n`);
+  const text = `${LINES.join("\n")}\n`;
+  const digest = `{"sha256":"${hash("sha256", text)}","range":["",""]}\n`;
+  assert.is(ctl("export", "-", "--data-dir", path).stdout, text + digest);
 });
 
 test("a name that is no directory creates no folder", async () => {

@@ -4,14 +4,17 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
+import { Key } from "../../engine/base/bytes.ts";
 import { ClientError } from "../../engine/client/errors.ts";
 import { DENIED } from "../../engine/protocol/status.ts";
 import { ImportedCollections } from "../../admin/export/collections.ts";
+import { LineDigest } from "../../admin/export/digest.ts";
 import { parseRecord } from "../../admin/export/record.ts";
 import { indexWarnings } from "../../runtime/backup/collection-definitions.ts";
 import { codecs, collection } from "../../runtime/client/index.ts";
 import { type Database, restore } from "../../runtime/embedded/index.ts";
 import { suite } from "../harness.ts";
+import { ctlWith } from "../runtime/ctl-command.ts";
 import { failureOf, scratch, using } from "./databases.ts";
 
 const test = suite("embedded: parts of collections");
@@ -205,19 +208,37 @@ test("an import of records names the target's indexes, unless it writes nothing"
   );
 });
 
-test("an import that brings its definition marks the index whose entries it lacks", async () => {
-  const path = scratch();
-  assert.match(
-    imported((await exportedLines()).slice(0, 9), path).stdout,
-    /^imported 9 keys; 1 index/,
-  );
-  await using(path, async ({ client }) => assert.equal(await markedIn(client), ["bySize"]));
+test("an export that ends within an index marks it, and a cut file marks all", async () => {
+  const [source, file] = [scratch(), join(scratch(), "part.jsonl")];
+  await using(source, fill);
+  const end = bytes(`${ORDERS}\xfe\x02bySize\0\x15\x06`).toString("hex");
+  const ctl = ctlWith("--data-dir", source);
+  await ctl.says(`export ${file} --encoding hex --end ${end}`, /^0 exported 11 keys/);
+  const lines = readFileSync(file, "utf8").trim().split("\n");
+  for (const [part, names] of [
+    [lines, ["bySize"]],
+    [lines.slice(0, -1), ["byCode", "bySize"]],
+  ] as const) {
+    const path = scratch();
+    assert.match(imported(part, path).stdout, /^imported 11 keys; \d index/);
+    await using(path, async ({ client }) => assert.equal(await markedIn(client), names));
+  }
 });
+
+/** `lines` as an export of the keys from `start` would end them. */
+function endedFrom(start: string, lines: readonly string[]): string[] {
+  const digest = new LineDigest();
+  for (const line of lines) digest.read(line);
+  return [...lines, digest.lastLine({ start: Key(start), end: Key("") })];
+}
 
 /** The warnings of an import of `lines` that writes all of them. */
 async function warningsOf(lines: readonly string[], client: object, overwrite = false) {
-  const pairs = lines.map((text, line) => ({ ...parseRecord(text), line }));
-  const collections = new ImportedCollections(overwrite);
+  const digest = new LineDigest();
+  const pairs = lines
+    .filter((text) => !digest.read(text))
+    .map((text, line) => ({ ...parseRecord(text), line }));
+  const collections = new ImportedCollections(overwrite, digest);
   collections.findDefinitions(pairs);
   await collections.compare({ client: client as Database["client"], options: {} }, pairs);
   collections.noteChanges(pairs);
@@ -234,7 +255,11 @@ test("an import names the indexes whose records or entries the file lacks", asyn
     assert.equal(await named(lines, true), []);
     assert.equal(await named(lines.slice(1)), both, "without the first record");
     assert.equal(await named(lines.slice(4)), both, "without records");
-    assert.equal(await named(lines.slice(0, 9)), ["bySize"], "without the entries of one index");
+    assert.equal(await named(lines.slice(0, -1)), both, "without the digest");
+    assert.equal(await named(lines.toSpliced(1, 1)), both, "without a record in the middle");
+    assert.equal(await named([...lines, lines[0]!]), both, "with a line after the digest");
+    assert.equal(await named(endedFrom(ORDERS, lines.slice(0, -1))), [], "the whole prefix");
+    assert.equal(await named(endedFrom(ACME, lines.slice(0, -1))), both, "from within it");
     await client.put(orders.pack(["own", 1]), "{}");
     assert.equal(await named(lines), both, "beside records that have no entries");
     await client.delete(orders.pack(["own", 1]));
