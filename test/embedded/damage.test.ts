@@ -108,7 +108,9 @@ test("open names the export, which changes no file, and succeeds when the damage
   assert.is(status, 1);
   const saved = current.size - (await lostKeys());
   assert.match(stdout, /^exported [\d,]+ keys\nkeys may be lost from key/);
-  assert.is(readFileSync(file, "utf8").split("\n").length - 1, saved);
+  const lines = readFileSync(file, "utf8").split("\n");
+  assert.is(lines.length - 2, saved);
+  assert.match(lines.at(-2)!, /^{"sha256":"\w+"}$/, "no range is whole");
   assert.ok(contents().join() === before.join());
   for (const path of damaged) flip(path, 0.5);
   await using(directory, readAll, { readOnly: true });
