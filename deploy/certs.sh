@@ -45,7 +45,12 @@ case $kind in
     ;;
   kubernetes)
     members=rutile-pd-0.rutile-pd,rutile-pd-1.rutile-pd,rutile-pd-2.rutile-pd
-    node_cert node "$members,*.rutile-pd.$1.svc,*.rutile-store.$1.svc"
+    names=$members,rutile-pd,rutile-store
+    # A pod's resolver completes each shorter form of a name, so a client may use any of them.
+    for domain in "$1" "$1.svc" "$1.svc.${CLUSTER_DOMAIN:-cluster.local}"; do
+      names=$names,rutile-pd.$domain,*.rutile-pd.$domain,rutile-store.$domain,*.rutile-store.$domain
+    done
+    node_cert node "$names"
     secret "$1" node
     secret "$1" admin
     ;;

@@ -1,6 +1,7 @@
 /** Reads the nodes that each deployment of `deploy/` starts. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { X509Certificate } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -123,6 +124,10 @@ export function kubernetesNodes(directory: string, rendered?: string): NodeDefin
     rendered ?? resources.map((file) => readDeployFile(`kubernetes/${file}`)).join("---\n");
   const manifests = parseAllDocuments(text).map((document) => document.toJS() as Manifest);
   makeCertificates(directory, "kubernetes", "test");
+  const certificate = new X509Certificate(readFileSync(join(directory, "certs/node.pem")));
+  for (const name of ["rutile-pd", "rutile-pd-0.rutile-pd"])
+    for (const domain of ["", ".test", ".test.svc", ".test.svc.cluster.local"])
+      assert.ok(certificate.checkHost(name + domain), name + domain);
   const calls = readFileSync(join(directory, "kubectl.calls"), "utf8");
   assert.match(calls, /generic rutile-node .*ca.pem .*node.pem .*node-key.pem/);
   const { data = {} } = manifests.find(({ kind }) => kind === "ConfigMap")!;
