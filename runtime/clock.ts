@@ -23,19 +23,25 @@ const TOLERANCE_MS = 20;
 const SHORTEST_PAUSE_MS = 2;
 /** A busy thread still reads the uptime this often, so that drift cannot add up to a pause. */
 const UPTIME_EVERY_MS = 100;
+/** Linux has only whole seconds without `/proc/uptime`, as under systemd's `ProcSubset=pid`. */
+const COARSE_GRAIN_MS = 1000;
 
 export function clockReader(clocks: Clocks): () => Now {
-  const wall = new LeapDetector(clocks.monotonic, TOLERANCE_MS);
-  const boot = new LeapDetector(clocks.monotonic, TOLERANCE_MS + UPTIME_GRAIN_MS);
+  const [wall, boot] = [new LeapDetector(clocks.monotonic), new LeapDetector(clocks.monotonic)];
+  let grainMs = COARSE_GRAIN_MS;
+  const hasUptimeLeapt = (monotonicMs: number): boolean => {
+    const uptimeMs = clocks.uptime();
+    if (uptimeMs % COARSE_GRAIN_MS !== 0) grainMs = UPTIME_GRAIN_MS;
+    return boot.hasLeapt(monotonicMs, uptimeMs, TOLERANCE_MS + grainMs);
+  };
   let resumedAtMs = -Infinity;
   return () => {
     const monotonicMs = clocks.monotonic();
     const wallMs = clocks.wall();
     const mayHavePaused = monotonicMs - wall.readAtMs >= SHORTEST_PAUSE_MS;
-    const hasWallLeapt = wall.hasLeapt(monotonicMs, wallMs);
+    const hasWallLeapt = wall.hasLeapt(monotonicMs, wallMs, TOLERANCE_MS);
     const isDue = hasWallLeapt || mayHavePaused || monotonicMs - boot.readAtMs >= UPTIME_EVERY_MS;
-    if ((isDue && boot.hasLeapt(monotonicMs, clocks.uptime())) || hasWallLeapt)
-      resumedAtMs = monotonicMs;
+    if ((isDue && hasUptimeLeapt(monotonicMs)) || hasWallLeapt) resumedAtMs = monotonicMs;
     return { monotonicMs, wallMs, resumedAtMs };
   };
 }
@@ -45,22 +51,20 @@ class LeapDetector {
   readAtMs = -Infinity;
   #leadMs = Infinity;
   readonly #monotonic: () => number;
-  readonly #toleranceMs: number;
 
-  constructor(monotonic: () => number, toleranceMs: number) {
+  constructor(monotonic: () => number) {
     this.#monotonic = monotonic;
-    this.#toleranceMs = toleranceMs;
   }
 
   /** `shownMs` was read after the monotonic time `beforeMs`. */
-  hasLeapt(beforeMs: number, shownMs: number): boolean {
+  hasLeapt(beforeMs: number, shownMs: number, toleranceMs: number): boolean {
     const lastLeadMs = this.#leadMs;
     this.readAtMs = beforeMs;
     this.#leadMs = shownMs - beforeMs;
     if (Math.abs(this.#leadMs - lastLeadMs) <= 1) return false;
     // The thread may only have lost the processor between the two readings.
     this.#leadMs = shownMs - this.#monotonic();
-    return this.#leadMs > lastLeadMs + this.#toleranceMs;
+    return this.#leadMs > lastLeadMs + toleranceMs;
   }
 }
 

@@ -59,4 +59,16 @@ test("a busy thread reads the uptime ten times a second, and at once after a gap
   assert.is(read().resumedAtMs, nowMs);
 });
 
+test("an uptime of whole seconds is no pause, and still shows one that the wall clock hides", () => {
+  let [nowMs, sleptMs] = [0, 0];
+  const read = clockReader({
+    monotonic: () => nowMs,
+    wall: () => nowMs,
+    uptime: () => Math.floor((nowMs + 5300 + sleptMs) / 1000) * 1000,
+  });
+  for (; nowMs < 20_000; nowMs += 7) assert.is(read().resumedAtMs, -Infinity);
+  sleptMs += 2100;
+  assert.is(read().resumedAtMs, nowMs);
+});
+
 test.run();
