@@ -20,7 +20,7 @@ export async function callPlugin(
     errors: [mayThrow && "refused"],
     // It locates so many regions, one after another, before it waits for the first result.
     firstStages: (options.concurrency ?? DEFAULT_CONCURRENCY) + 1,
-    isSentOnce: options.atMostOnce === true,
+    isSentOnce: options.atMostOnce !== false,
   };
   try {
     await caller.call(what, options, rule, run);

@@ -1,6 +1,6 @@
 /**
- * A client that keeps counters through a coprocessor plugin. Writes are sent `atMostOnce`, so an
- * acknowledged one counts exactly once. After a failed write the client moves on to new keys.
+ * A client that keeps counters through a coprocessor plugin. A call that writes is not repeated, so
+ * an acknowledged one counts exactly once. After a failed write the client moves on to new keys.
  */
 import { inRange, Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { RawClient } from "../../engine/client/raw/raw-client.ts";
@@ -106,7 +106,7 @@ function pluginClient(context: ClientContext): Client {
 
     const call = async (kind: Kind, keys: readonly string[], random: Random): Promise<string> => {
       const drawn = generate(OPTIONS, () => random.int32());
-      const atMostOnce = kind !== "list" || drawn.atMostOnce === true;
+      const atMostOnce = kind === "list" ? drawn.atMostOnce === true : drawn.atMostOnce;
       const options = { ...drawn, data: [kind, ...keys].join(" "), atMostOnce };
       let [covered, text] = [RANGE.start, ""];
       await callPlugin(caller, options, kind === "throw", async (given) => {

@@ -44,7 +44,11 @@ async function joined(raw: RawClient, name: string, options: CoprocessorOptions)
 
 async function listKeys({ raw, sleep }: Simulation): Promise<void> {
   for (let round = 0; round < 25; round++) {
-    const list = await joined(raw, "keys", { start: "k110", timeoutMs: 120_000 });
+    const list = await joined(raw, "keys", {
+      start: "k110",
+      atMostOnce: false,
+      timeoutMs: 120_000,
+    });
     assert.is(list.trim(), KEYS.slice(10).join(" "));
     await sleep(300);
   }
@@ -58,13 +62,13 @@ test("under faults a mapped plugin sees each key once, and a seed repeats its ru
   assert.is(traces[0], traces[1]);
 });
 
-test("with atMostOnce no write is repeated, and an interrupted call is undetermined", async () => {
+test("by default no write is repeated, and an interrupted call is undetermined", async () => {
   let interrupted = 0;
   const body = async ({ raw, heal }: Simulation): Promise<void> => {
     const acknowledged: string[] = [];
     const undetermined: string[] = [];
     for (let round = 0; round < 150; round++) {
-      const options = { prefix: "k10", data: ` ${round}`, atMostOnce: true, timeoutMs: 120_000 };
+      const options = { prefix: "k10", data: ` ${round}`, timeoutMs: 120_000 };
       try {
         await joined(raw, "append", options);
         acknowledged.push(String(round));

@@ -20,7 +20,10 @@ export interface CoprocessorOptions extends Pick<RangeOptions, "start" | "end" |
   readonly version?: string | undefined;
   /** Regions that are called at once; 4 by default. */
   readonly concurrency?: number | undefined;
-  /** Fails as `undetermined` instead of repeating a call that may have written. */
+  /**
+   * By default a call that may have written is not repeated, and fails as `undetermined`. Pass
+   * `false` for a plugin that only reads, or whose writes are idempotent.
+   */
   readonly atMostOnce?: boolean | undefined;
   /** For all attempts in one region; 20,000 by default. */
   readonly timeoutMs?: number | undefined;
@@ -64,7 +67,7 @@ export async function* mapRegions(
       coprVersionReq: options.version ?? "*",
       data: bytesOf(options.data ?? ""),
     }),
-    send: { timeoutMs, repeatable: options.atMostOnce !== true, isFenced: true },
+    send: { timeoutMs, repeatable: options.atMostOnce === false, isFenced: true },
     newBackoff: () =>
       new Backoff(
         cluster.ports,
@@ -92,6 +95,12 @@ export async function* mapRegions(
   }
 }
 
+function withAdvice(error: unknown): never {
+  if (error instanceof ClientError && error.reason === "undetermined")
+    error.message += " (if the plugin may run twice for the same keys, pass atMostOnce: false)";
+  throw error;
+}
+
 /** Gives several results if the range's region has been split. */
 async function runOn(mapping: Mapping, range: KeyRange): Promise<readonly RegionResult[]> {
   const { cluster, request, send, newBackoff } = mapping;
@@ -100,10 +109,12 @@ async function runOn(mapping: Mapping, range: KeyRange): Promise<readonly Region
     const located = await cluster.locate(backoff, start);
     const { end } = within(range, located);
     const ranges = [{ startKey: start, endKey: end }];
-    const sent = await cluster.sendTo(backoff, located, send, (context) => ({
-      method: "RawCoprocessor",
-      request: { ...request, context, ranges },
-    }));
+    const sent = await cluster
+      .sendTo(backoff, located, send, (context) => ({
+        method: "RawCoprocessor",
+        request: { ...request, context, ranges },
+      }))
+      .catch(withAdvice);
     if (sent.type === "moved") continue;
     const { error, data } = sent.response;
     if (error !== "") throw new ClientError("refused", error);

@@ -188,7 +188,11 @@ async function run({ ranges, data, storage }: PluginCall): Promise<string> {
 /** Calls the plugin on the whole keyspace of `raw`. */
 async function putAndList(raw: RawClient, key: string, value: Uint8Array): Promise<KeyValue[]> {
   const request: Pair = [Key(key), keyFromBytes(value)];
-  const options = { data: JSON.stringify(request), timeoutMs: PATIENCE.timeoutMs };
+  const options = {
+    data: JSON.stringify(request),
+    atMostOnce: false,
+    timeoutMs: PATIENCE.timeoutMs,
+  };
   const pairs: Pair[] = [];
   for await (const { data } of raw.coprocessor("put-and-list", options))
     pairs.push(...(JSON.parse(keyFromBytes(data)) as Pair[]));
