@@ -1,5 +1,5 @@
 /** The directory of an embedded database: the data directories of one member and of one store. */
-import { readdirSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { hideFiles } from "../files/git-ignore.ts";
 import { CLAIM_PREFIX } from "../files/lock.ts";
@@ -28,6 +28,18 @@ export const entriesOf = (directory: string): readonly string[] =>
 /** Hides the locks of a new database. Its two folders hide their own files. */
 export const hideDatabase = (directory: string): void =>
   hideFiles(directory, [], (name) => name === MEMBER_DIRECTORY || name === STORE_DIRECTORY);
+
+/** Why this user cannot tell whether `directory` holds a database, if so. */
+export function accessProblem(directory: string): string | undefined {
+  try {
+    statSync(join(directory, STORE_DIRECTORY));
+    return undefined;
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code !== "EACCES" && code !== "EPERM") return undefined;
+    return `cannot read ${directory}: ${problemOf(error)} (run this as the directory's owner, or give your group access to it)`;
+  }
+}
 
 const SHARING_ADVICE =
   "If that is a server, use connectTxn. To share an embedded database, every process must open it " +

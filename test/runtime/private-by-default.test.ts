@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
+import { checkEmbedded } from "../../admin/ctl/live/session.ts";
 import { openPortProblem } from "../../runtime/cli/open-ports.ts";
 import { open } from "../../runtime/embedded/index.ts";
 import { directoryModeIn, fileModeIn } from "../../runtime/file-modes.ts";
@@ -65,6 +66,23 @@ test("in a directory that a group was given, they belong to that group too", asy
 
 test("the process's own group can read them at every depth under the usual umask", async () => {
   assert.equal(await accessOfEntries(0o770, 0o022), owned(["640", "750"]));
+});
+
+test("a command that may not enter a database's directory names the permission", () => {
+  needsUnix("file modes");
+  const dataDir = mkdtempSync(join(root, "closed-"));
+  chmodSync(dataDir, 0);
+  try {
+    // Root may enter any directory.
+    process.seteuid!(OTHER_UID);
+    assert.throws(
+      () => checkEmbedded({ dataDir, pd: "", timeout: 1 }),
+      /cannot read .*: permission denied/,
+    );
+  } finally {
+    process.seteuid!(UID);
+    chmodSync(dataDir, 0o700);
+  }
 });
 
 test("only a group that was singled out shares a directory", () => {

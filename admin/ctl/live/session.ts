@@ -1,7 +1,7 @@
 /** Connects one command to the cluster, and closes the connections when it ends. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { STORE_DIRECTORY } from "../../../runtime/embedded/directory.ts";
+import { accessProblem, STORE_DIRECTORY } from "../../../runtime/embedded/directory.ts";
 import { Backoff } from "../../../engine/client/calls/backoff.ts";
 import { MANIFEST } from "../../../engine/client/backup/manifest.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
@@ -45,7 +45,7 @@ export function checkEmbedded({ dataDir }: SessionFlags): void {
   const cause = existsSync(join(dataDir, MANIFEST))
     ? "it is a backup, so first run rutile restore BACKUP --data-dir DIR"
     : `it has no folder ${STORE_DIRECTORY}/`;
-  usage(`${dataDir} holds no embedded database: ${cause}`);
+  usage(accessProblem(dataDir) ?? `${dataDir} holds no embedded database: ${cause}`);
 }
 
 /**
