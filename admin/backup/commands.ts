@@ -35,6 +35,7 @@ import { openParts } from "../../runtime/backup/parts.ts";
 import { logRequest, newMark, saveBackup, saveClusterFile } from "../../runtime/backup/save.ts";
 import { describeTimestamp, timeOf } from "../../runtime/backup/times.ts";
 import { NOTHING_WRITTEN, notInBackup, notRestored } from "../../runtime/backup/warnings.ts";
+import { type AcceptingFlags, isOfWholeCluster, modeOf } from "./completeness.ts";
 import { type HostOptions, withRun } from "./host.ts";
 import { directoryAt, type LocationFlags } from "./locations.ts";
 import { follow } from "./log.ts";
@@ -48,19 +49,18 @@ import {
 import {
   createKeyspaces,
   describeCounts,
+  readOtherKeys,
   type RestoredPlacement,
   restorePlacement,
   savePlacement,
 } from "./placement.ts";
 import { formatSize, plural, warn } from "./progress.ts";
+import { abandonRestore, beginRestore, endRestore } from "./restore-records.ts";
 import { describeRestoreWays, locator } from "./restored-files.ts";
 import { joinWays, storeLocation } from "./store-files.ts";
 import { printBackup } from "./summary.ts";
 
-interface CommonFlags extends ConnectionFlags, BoundFlags, LocationFlags {
-  readonly raw?: true;
-  readonly transactional?: true;
-  readonly keyspace?: string;
+interface CommonFlags extends ConnectionFlags, BoundFlags, LocationFlags, AcceptingFlags {
   readonly base?: readonly string[];
   readonly resume?: true;
   readonly verify?: true;
@@ -86,6 +86,9 @@ export interface RestoreFlags extends CommonFlags {
   readonly dataDir?: string;
   readonly addPrefix?: string;
   readonly replace?: true;
+  readonly allKeyspaces?: true;
+  readonly replaceRaw?: true;
+  readonly abandon?: true;
   readonly placement?: boolean;
   readonly permissions?: true;
   readonly fromKeyspace?: string;
@@ -142,7 +145,9 @@ export async function backup(path: string, flags: BackupFlags): Promise<void> {
       const own = { flushInterval: FLUSH_INTERVAL_MS, ...flags };
       await directory.whileLocked(async () => {
         const logged = await logRequest(run, { ...request, stateOf });
-        await follow(run, { ...logged, mark: request.mark, onPlanned }, own);
+        await follow(run, { ...logged, mark: request.mark, onPlanned }, own, (search) =>
+          readOtherKeys(new PdAccess(search, connection)),
+        );
       });
       return undefined;
     }
@@ -168,9 +173,6 @@ async function verifyFiles(
   return chains;
 }
 
-const modeOf = ({ raw, transactional }: CommonFlags): Scope["mode"] | undefined =>
-  raw ? "raw" : transactional && "transactional";
-
 async function clusterState(run: Run, connection: Connection, plan: Stored): Promise<ClusterFile> {
   const pd = new PdAccess(run, connection);
   return { ...(await savePlacement(pd, plan)), permissions: await readPermissions(pd) };
@@ -181,6 +183,7 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
   checkLoadOptions(flags);
   const options = hostOptions(flags, RESTORE_GC_TTL_SECONDS);
   const [directory, ...bases] = directoriesOf(path, flags, options);
+  if (flags.abandon) return abandon(directory.path, flags, options);
   const ways: string[] = [];
   const locate = locator(flags, () => connectionOf(flags).options.tls !== undefined);
   const fields = {
@@ -195,6 +198,9 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     range: rangeOf(flags),
     addPrefix: parseKey(flags.addPrefix, flags, "--add-prefix"),
     replace: flags.replace === true,
+    allKeyspaces: flags.allKeyspaces === true,
+    replaceRaw: flags.replaceRaw === true,
+    allowIncomplete: flags.allowIncomplete === true,
     allowsEarlyExpiry: flags.allowEarlyExpiry === true,
     keyspace: flags.keyspace,
     resume: flags.resume === true,
@@ -215,17 +221,22 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
           scopes.flatMap(({ keyspace }) => keyspace ?? []),
         );
     };
-    const request = { ...fields, chain, bases, isEmbedded: pd === undefined, prepare, warn };
+    let targets: readonly Scope[] = [];
+    const onBegin = async (begun: readonly Scope[]): Promise<void> => {
+      targets = begun;
+      if (pd !== undefined) await beginRestore(pd, directory.path, targets);
+    };
+    const isEmbedded = pd === undefined;
+    const hasEtcdKeys = !isEmbedded && (flags.placement ?? isWholeCluster(chain[0], fields));
+    const request = { ...fields, chain, bases, isEmbedded, hasEtcdKeys, prepare, onBegin, warn };
     // An embedded store runs in this process, and reads no storage itself.
     const { file, ...loaded } = await loadParts(pd ? { ...run, locate } : run, request);
     if (pd === undefined)
       return { ...loaded, restored: NO_PLACEMENT, access: { users: 0, roles: 0, problems: [] } };
     const saved = file ?? NO_PLACEMENT;
-    const placement =
-      (flags.placement ?? isWholeCluster(request))
-        ? await restorePlacement(pd, saved)
-        : skippedPlacement(saved);
+    const placement = hasEtcdKeys ? await restorePlacement(pd, saved) : skippedPlacement(saved);
     const access = await restorePermissions(pd, file?.permissions, flags.permissions === true);
+    await endRestore(pd, targets);
     return { ...loaded, ...placement, access };
   });
   const { result, timestamp, inexact, leftOut, indexes, restored, problems, access } = outcome;
@@ -270,6 +281,13 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
   console.log(flags.json ? printableJson(summary) : clauses.join("; "));
 }
 
+async function abandon(path: string, flags: RestoreFlags, options: HostOptions): Promise<void> {
+  if (!(await withTarget(flags, options, (_, pd) => abandonRestore(pd!, path))))
+    throw new CommandError(EXIT.negative, `no restore of ${path} is unfinished: see ctl health`);
+  const text = `abandoned the restore of ${path}; its keys stay, and so do the marks of indexes`;
+  console.log(flags.json ? printableJson({ abandoned: path }) : text);
+}
+
 /** An embedded database has no placement state or users, so `work` gets no `pd` for it. */
 async function withTarget<T>(
   flags: RestoreFlags,
@@ -288,20 +306,13 @@ async function withTarget<T>(
 }
 
 /** Rules and labels name key ranges, so they fit only if every key returns to its place. */
-function isWholeCluster(request: PartsRequest): boolean {
-  const {
-    chain: [backup],
-    range,
-    addPrefix,
-    keyspace,
-    fromKeyspace,
-  } = request;
-  const hasAllKeyspaces =
-    backup.spans?.includes("keyspace") && (keyspace ?? fromKeyspace) === undefined;
-  const isEverywhere = range === undefined && backup.start === "" && backup.end === "";
-  return (
-    isEverywhere && addPrefix === "" && (backup.keyspace === undefined || hasAllKeyspaces === true)
-  );
+function isWholeCluster(
+  backup: Stored,
+  request: Pick<PartsRequest, "range" | "addPrefix" | "keyspace" | "fromKeyspace">,
+): boolean {
+  const { range, addPrefix, keyspace, fromKeyspace } = request;
+  const hasAllKeyspaces = backup.keyspace === undefined || (keyspace ?? fromKeyspace) === undefined;
+  return isOfWholeCluster(backup) && range === undefined && addPrefix === "" && hasAllKeyspaces;
 }
 
 function skippedPlacement(saved: PlacementState): RestoredPlacement {

@@ -10,6 +10,8 @@ import { listen } from "../../runtime/network/demux.ts";
 export interface LogReport extends LogStatus {
   /** How far the end of the log is behind this machine's clock. Negative if it is ahead. */
   readonly wallLagMs: number;
+  /** The data that the log lacks and no flag accepts. Absent if there is none. */
+  readonly lacks?: readonly string[];
 }
 
 /** `report` gives undefined until the log has begun. Returns a function that stops the server. */
@@ -51,6 +53,9 @@ export async function serveLogMetrics(
     "Key ranges that the log backup cannot restore to its latest time",
     field("gaps"),
   );
+  add("lacks", "Kinds of data that the log backup lacks, unless a flag accepts that", () => [
+    { value: report()?.lacks?.length ?? 0 },
+  ]);
   add(
     "changes_total",
     "Key changes stored in the log backup since this process started",

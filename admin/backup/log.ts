@@ -4,16 +4,17 @@ import { followBackup, type LogStatus } from "../../engine/client/backup/follow.
 import type { BackupRequest } from "../../engine/client/backup/plan.ts";
 import type { CheckedLog } from "../../engine/client/backup/point-in-time.ts";
 import type { Run } from "../../engine/client/backup/ports.ts";
-import { watchScopes } from "../../runtime/backup/log-scope.ts";
+import { type ScopeSources, ScopeWatch } from "../../runtime/backup/log-scope.ts";
 import { describeGap } from "../../runtime/backup/point.ts";
 import { describeTimestamp, timeOf } from "../../runtime/backup/times.ts";
 import { clockWarnings } from "../../runtime/backup/warnings.ts";
 import { printableJson } from "../../runtime/printable.ts";
 import type { Address } from "../../runtime/network/address.ts";
+import { type AcceptingFlags, failIfLacking, unaccepted } from "./completeness.ts";
 import type { LogReport } from "./log-metrics.ts";
 import { formatSize, plural, warn } from "./progress.ts";
 
-export interface FollowFlags {
+export interface FollowFlags extends AcceptingFlags {
   /** Milliseconds. */
   readonly flushInterval: number;
   readonly statusAddr?: Address;
@@ -34,7 +35,13 @@ export async function follow(
   run: Run,
   request: BackupRequest & { readonly mark: bigint },
   flags: FollowFlags,
+  etcdKeys: ScopeSources["etcdKeys"],
 ): Promise<void> {
+  const scopes = new ScopeWatch(run, request.directory, { etcdKeys, warn });
+  const lacking = (): string[] => {
+    const { found } = scopes;
+    return found ? unaccepted(found.backup, found.lacks, flags).map(({ text }) => text) : [];
+  };
   let latest: { readonly status: LogStatus; readonly atMs: number } | undefined;
   let wasAhead = false;
   let wasUnmarked = false;
@@ -43,17 +50,19 @@ export async function follow(
       ...latest.status,
       lagMs: Math.round(latest.status.lagMs + performance.now() - latest.atMs),
       wallLagMs: Date.now() - physicalOf(latest.status.timestamp),
+      ...(lacking().length > 0 && { lacks: lacking() }),
     };
   const report = (isLast: boolean): void => {
     const status = current();
     if (status === undefined || (flags.quiet && !isLast)) return;
-    const { timestamp, lagMs, wallLagMs, changes, bytes, gaps } = status;
+    const { timestamp, lagMs, wallLagMs, changes, bytes, gaps, lacks } = status;
     const time = timeOf(timestamp);
     if (flags.json) return console.log(printableJson({ ...status, time }));
     const inexact = gaps === 0 ? "" : `, ${plural(gaps, "inexact range")}`;
+    const incomplete = lacks === undefined ? "" : `; incomplete: it lacks ${lacks[0]}`;
     const differs = Math.abs(wallLagMs - lagMs) > CLOCK_SKEW_MS;
     const lag = seconds(lagMs) + (differs ? ` (${seconds(wallLagMs)} by the local clock)` : "");
-    const line = `the log reaches ${describeTimestamp(timestamp)}, lag ${lag}; stored ${plural(changes, "change")}, ${formatSize(bytes)}${inexact}`;
+    const line = `the log reaches ${describeTimestamp(timestamp)}, lag ${lag}; stored ${plural(changes, "change")}, ${formatSize(bytes)}${inexact}${incomplete}`;
     (isLast ? console.log : console.error)(line);
   };
   const { flushInterval: flushIntervalMs } = flags;
@@ -67,17 +76,17 @@ export async function follow(
     const { serveLogMetrics } = await import("./log-metrics.ts");
     stopMetrics = await serveLogMetrics(flags.statusAddr, flushIntervalMs, current);
   }
-  const scopes = watchScopes(run, request.directory, warn);
   const timer = setInterval(() => report(false), everyMs);
   try {
     await followBackup(run, {
       ...request,
       flushIntervalMs,
+      beforeSegment: (to) => scopes.cover(to),
       onStatus(status) {
         const isFirst = latest === undefined;
         latest = { status, atMs: performance.now() };
         if (isFirst) report(false);
-        scopes.poll();
+        if (isFirst) void scopes.cover(status.timestamp);
         const warnings = clockWarnings(status.timestamp);
         if (!wasAhead) warnings.forEach(warn);
         wasAhead ||= warnings.length > 0;
@@ -92,11 +101,14 @@ export async function follow(
   } finally {
     clearInterval(timer);
     stopMetrics?.();
-    // It may write to the directory, whose lock ends with this call.
     run.stop.abort();
-    await scopes.settled();
+    // A search may write to the directory, whose lock ends with this call.
+    await scopes.close();
   }
   report(true);
+  const { found } = scopes;
+  if (found !== undefined)
+    failIfLacking(found.backup, unaccepted(found.backup, found.lacks, flags), flags);
 }
 
 /** Returns the summary that `--json` prints. */

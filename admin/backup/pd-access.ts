@@ -1,12 +1,13 @@
 /** PD's HTTP API and etcd store for a backup or restore, with retries across the members. */
 import type { Key } from "../../engine/base/bytes.ts";
-import { backoffOf, type Run } from "../../engine/client/backup/ports.ts";
+import { backoffOf, type Calling } from "../../engine/client/backup/ports.ts";
 import type { Cluster } from "../../engine/client/routing/cluster.ts";
 import {
+  DeleteRangeRequest,
   PutRequest,
   RangeRequest,
-  type RangeResponse,
 } from "../../engine/protocol/gen/etcdserverpb.ts";
+import type { KeyValue } from "../../engine/protocol/gen/mvccpb.ts";
 import { ETCD_KV_SERVICE } from "../../engine/protocol/services.ts";
 import type { Connection } from "../cli/connection.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
@@ -17,15 +18,16 @@ import { CANCELLED, DEADLINE_EXCEEDED, UNAVAILABLE } from "../../runtime/grpc/st
 
 /** After this long, the leader is looked up again. */
 const ATTEMPT_MS = 15_000;
+const PAGE_KEYS = 256;
 const TRANSIENT: readonly number[] = [CANCELLED, DEADLINE_EXCEEDED, UNAVAILABLE];
 
 /** A refusal is a `CommandError`. Every request must be safe to repeat. */
 export class PdAccess {
-  readonly #run: Run;
+  readonly #run: Calling;
   readonly #cluster: Cluster;
   readonly #connection: Connection;
 
-  constructor(run: Run, connection: Connection) {
+  constructor(run: Calling, connection: Connection) {
     this.#run = run;
     this.#cluster = run.connect("transactional", undefined);
     this.#connection = connection;
@@ -40,8 +42,18 @@ export class PdAccess {
     });
   }
 
-  range(fields: Partial<RangeRequest>): Promise<RangeResponse> {
-    return this.#grpc(ETCD_KV_SERVICE.methods.Range, RangeRequest.make(fields));
+  async readRange(start: Key, rangeEnd: Key): Promise<KeyValue[]> {
+    const pairs: KeyValue[] = [];
+    for (let key = start; ; key = `${pairs.at(-1)!.key}\0` as Key) {
+      const request = RangeRequest.make({ key, rangeEnd, limit: PAGE_KEYS });
+      const { kvs, more } = await this.#grpc(ETCD_KV_SERVICE.methods.Range, request);
+      pairs.push(...kvs);
+      if (!more) return pairs;
+    }
+  }
+
+  async delete(key: Key): Promise<void> {
+    await this.#grpc(ETCD_KV_SERVICE.methods.DeleteRange, DeleteRangeRequest.make({ key }));
   }
 
   async put(key: Key, value: Uint8Array): Promise<void> {

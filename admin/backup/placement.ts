@@ -19,19 +19,20 @@ import {
 } from "../../runtime/backup/cluster-file.ts";
 import type { PdAccess } from "./pd-access.ts";
 import { plural } from "./progress.ts";
+import { RESTORES_PREFIX } from "./restore-records.ts";
 import { clusterInfo, keyspacesOf } from "../../engine/client/backup/pd-calls.ts";
 import type { Run } from "../../engine/client/backup/ports.ts";
 import type { KeyValue } from "../../engine/protocol/gen/mvccpb.ts";
 
 const GROUP_PREFIX = Key("resource_group/settings/");
-/** In order: the etcd keys that PD and TiDB recreate, and those that are saved. */
+/** In order: the etcd keys that PD and TiDB recreate, Rutile's own, and the resource groups. */
 const KNOWN_PREFIXES: readonly Key[] = [
   Key("/keyspaces/tidb/"),
+  RESTORES_PREFIX,
   Key("/tidb/"),
   Key("/topology/"),
   GROUP_PREFIX,
 ];
-const PAGE_KEYS = 256;
 const NAMED_KEYSPACES = 5;
 const BUNDLES = "v1/config/placement-rule";
 
@@ -164,30 +165,21 @@ const readLabelRules = (pd: PdAccess): Promise<LabelRule[]> =>
 
 const fromHex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "hex"));
 
-async function readRange(pd: PdAccess, start: Key, rangeEnd: Key): Promise<KeyValue[]> {
-  const pairs: KeyValue[] = [];
-  for (let key = start; ; key = `${pairs.at(-1)!.key}\0` as Key) {
-    const { kvs, more } = await pd.range({ key, rangeEnd, limit: PAGE_KEYS });
-    pairs.push(...kvs);
-    if (!more) return pairs;
-  }
-}
-
 const readResourceGroups = async (pd: PdAccess): Promise<ResourceGroup[]> =>
-  (await readRange(pd, GROUP_PREFIX, prefixEnd(GROUP_PREFIX))).map(({ key, value }) => ({
+  (await pd.readRange(GROUP_PREFIX, prefixEnd(GROUP_PREFIX))).map(({ key, value }) => ({
     name: key.slice(GROUP_PREFIX.length),
     settings: hex(value),
   }));
 
 /** A key with a lease ends with the process that holds it, so it is left out. */
-async function readOtherKeys(pd: PdAccess): Promise<EtcdKey[]> {
+export async function readOtherKeys(pd: PdAccess): Promise<EtcdKey[]> {
   const ranges: KeyValue[][] = [];
   let start = Key("\0");
   for (const prefix of KNOWN_PREFIXES) {
-    ranges.push(await readRange(pd, start, prefix));
+    ranges.push(await pd.readRange(start, prefix));
     start = prefixEnd(prefix);
   }
-  ranges.push(await readRange(pd, start, Key("\0")));
+  ranges.push(await pd.readRange(start, Key("\0")));
   return ranges
     .flat()
     .filter(({ lease }) => lease === 0n)

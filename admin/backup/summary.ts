@@ -4,23 +4,24 @@ import { describeScope } from "../../engine/client/backup/coverage.ts";
 import type { CheckedLog } from "../../engine/client/backup/point-in-time.ts";
 import type { Ways } from "../../engine/client/backup/store-files.ts";
 import { type ClusterFile, countsOf, NO_PLACEMENT } from "../../runtime/backup/cluster-file.ts";
+import { lacksOfParts, recordedLacks } from "../../runtime/backup/lacks.ts";
 import { timeOf } from "../../runtime/backup/times.ts";
 import { backupWarnings, leftOutOf, notInBackup } from "../../runtime/backup/warnings.ts";
 import { printable, printableJson } from "../../runtime/printable.ts";
 import { type BoundFlags, subspaceHint } from "../cli/keys.ts";
+import { type AcceptingFlags, failIfLacking, unaccepted } from "./completeness.ts";
 import { describeLog, summaryOfLog } from "./log.ts";
 import { describePermissions } from "./permissions.ts";
 import { describeCounts } from "./placement.ts";
 import { formatSize, plural, warn } from "./progress.ts";
 import { describeWays } from "./store-files.ts";
 
-interface SummaryFlags extends BoundFlags {
+interface SummaryFlags extends BoundFlags, AcceptingFlags {
   readonly verify?: true;
-  readonly verifyOnly?: true;
   readonly json?: true;
 }
 
-/** `chains` are those of the backup's own files and of its parts. */
+/** `chains` are those of the backup's own files and of its parts. It fails if they lack data. */
 export function printBackup(
   chains: readonly [Chain, ...Chain[]],
   file: ClusterFile | undefined,
@@ -28,7 +29,11 @@ export function printBackup(
   ways: Ways | undefined,
   flags: SummaryFlags,
 ): void {
-  const [[{ directory, mode, keyspace, timestamp }, ...bases], ...parts] = chains;
+  const [[backup, ...bases], ...parts] = chains;
+  const { directory, mode, keyspace, timestamp } = backup;
+  const behindLog = log === undefined ? [] : parts.map(([part]) => part);
+  const known = [...recordedLacks(backup, file), ...lacksOfParts(backup, behindLog)];
+  const lacks = unaccepted(backup, known, flags);
   const counts = countsOf(file ?? NO_PLACEMENT);
   const [users, roles] = [
     file?.permissions?.users.length ?? 0,
@@ -52,12 +57,12 @@ export function printBackup(
     ...counts,
     ...(file?.permissions && { users, roles }),
     leftOut: leftOutOf(file),
+    ...(lacks.length > 0 && { lacks: lacks.map(({ text }) => text) }),
     log: log && summaryOfLog(log),
   };
   const isFull = bases.length === 0;
   backupWarnings(chains, subspaceHint(flags), log?.to).forEach(warn);
   if (!flags.json) for (const what of summary.leftOut) warn(notInBackup(what));
-  if (flags.json) return console.log(printableJson(summary));
   const lines = [
     `${isFull ? "full" : "incremental"} backup in ${directory.path}${summary.verified ? ", verified" : ""}`,
     ...chains.map(describeFiles),
@@ -71,7 +76,8 @@ export function printBackup(
     ...summary.bases.map((path) => `  needs ${path}`),
     "  without the cluster's settings, schedulers and store labels",
   ];
-  console.log(lines.map(printable).join("\n"));
+  console.log(flags.json ? printableJson(summary) : lines.map(printable).join("\n"));
+  failIfLacking(backup, lacks, flags);
 }
 
 function totalsOf(chains: readonly Chain[]) {

@@ -37,6 +37,7 @@ export function addBackup(program: Command): void {
     .addOption(cf.choices(["default", "lock", "write"]))
     .option("--keyspace <name>", "only this keyspace (API V2)")
     .option("--skip-disabled", "leave out disabled keyspaces, which cannot be read")
+    .option("--allow-incomplete", "accept a log or an older chain that lacks some data")
     .option("--base <directory>", "store only the changes since this backup", append)
     .option(
       "--timestamp <time>",
@@ -73,9 +74,20 @@ export function addRestore(program: Command): void {
       new Option(
         "--data-dir <directory>",
         "a new embedded database, instead of a cluster",
-      ).conflicts(["keyspace", "fromKeyspace", "raw", "placement", "permissions", "resume"]),
+      ).conflicts([
+        "keyspace",
+        "fromKeyspace",
+        "raw",
+        "placement",
+        "permissions",
+        "resume",
+        "allKeyspaces",
+        "replaceRaw",
+        "abandon",
+      ]),
     )
     .option("--allow-early-expiry", "accept that values expire early if the backup's time is ahead")
+    .option("--allow-incomplete", "accept a backup that lacks data which no flag has left out")
     .option("--allow-inexact", "accept a time at which an import or range deletion left a gap")
     .option("--allow-unprotected", "accept a target that does not enforce the backup's permissions")
     .option(
@@ -87,6 +99,17 @@ export function addRestore(program: Command): void {
       "--replace",
       "make a range that is not empty equal to the backup; deletes its other keys",
     )
+    .addOption(
+      new Option("--all-keyspaces", "with --replace: in every keyspace of the backup").conflicts([
+        "keyspace",
+        "fromKeyspace",
+      ]),
+    )
+    .addOption(
+      new Option("--replace-raw", "with --replace: raw keys too, which cannot be undone").conflicts(
+        "transactional",
+      ),
+    )
     .addOption(repairOption())
     .option("--add-prefix <key>", "put this before every restored key")
     .option("--base <directory>", "where a base of the backup has moved; repeatable", append)
@@ -94,6 +117,12 @@ export function addRestore(program: Command): void {
     .option("--no-placement", "restore only the keys")
     .option("--permissions", "also add the backup's users and roles, or fail")
     .option("--resume", "continue an interrupted restore")
+    .addOption(
+      new Option(
+        "--abandon",
+        "write nothing, and end health's report of an interrupted restore",
+      ).conflicts(["resume", "replace", "verify"]),
+    )
     .option("--verify", "afterwards, compare the cluster with the backup");
   command.hook("preAction", () => {
     if (command.opts()["dataDir"] !== undefined && command.getOptionValueSource("pd") === "cli")

@@ -175,6 +175,13 @@ groups:
           summary: The log backup {{ $labels.instance }} cannot restore {{ $value }} key ranges to the present.
           description: They are read again when their import or range deletion has ended.
 
+      - alert: RutileLogBackupIncomplete
+        expr: rutile_log_backup_lacks > 0
+        labels: { severity: critical }
+        annotations:
+          summary: The cluster has data that the log backup {{ $labels.instance }} cannot hold.
+          description: Its warnings name that data. Back it up separately, and restart the log with the flag that it names when it ends.
+
       - alert: RutileLogBackupNotStarted
         expr: rutile_log_backup_following == 0
         for: 6h

@@ -51,10 +51,23 @@ export interface SavedPermissions extends Pick<PermissionsJson, "users" | "roles
   readonly enforced: boolean;
 }
 
+/** Data that the backup lacks although no flag has left it out (`lacks.ts`). */
+export interface Lack {
+  /** `keyspace` stands for both kinds of keys. */
+  readonly kind: "raw" | "transactional" | "keyspace" | "etcd";
+  readonly keyspace?: string | undefined;
+  /** Up to this timestamp, in decimal digits, the cluster had no such data. */
+  readonly after: string;
+  /** For people to read. */
+  readonly text: string;
+}
+
 export interface ClusterFile extends PlacementState {
   readonly permissions?: SavedPermissions | undefined;
   /** These descriptions are for people to read. */
   readonly leftOut: readonly string[];
+  /** What a log has found. */
+  readonly lacks?: readonly Lack[];
 }
 
 export type PlacementCounts = Record<"resourceGroups" | "placementRules" | "labelRules", number> & {
@@ -100,6 +113,7 @@ export async function readClusterFile({ directory, id }: Stored): Promise<Cluste
   }
   const isValid =
     isListOf(file["leftOut"], isText) &&
+    isListOf(file["lacks"] ?? [], isLack) &&
     (file["permissions"] === undefined || isPermissions(file["permissions"])) &&
     isListOf(file["resourceGroups"], (one) => hasTexts(one, "name", "settings")) &&
     isListOf(file["etcdKeys"] ?? [], (one) => hasTexts(one, "key", "value")) &&
@@ -126,6 +140,9 @@ const isPermissions = (value: unknown): boolean =>
   hasTexts(value) &&
   isListOf(value["users"], (one) => hasTexts(one, "name") && isListOf(one["roles"], isText)) &&
   isListOf(value["roles"], (one) => hasTexts(one, "name") && Array.isArray(one["grants"]));
+
+const isLack = (value: unknown): boolean =>
+  hasTexts(value, "kind", "after", "text") && /^\d{1,20}$/.test(value["after"] as string);
 
 const isText = (value: unknown): boolean => typeof value === "string";
 

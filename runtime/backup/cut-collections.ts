@@ -1,13 +1,13 @@
 /**
  * Finds the collections of which a restore covers only a part. All keys of a collection begin with
  * its prefix, so the range cuts a collection only if one of its two bounds begins with that prefix.
- * A whole collection that a bound names is marked too while it is replaced, because the restore may
- * be interrupted.
+ * The other collections are marked too until the restore is complete (`whole-collections.ts`).
  */
 import { hasPrefix, inRange, type Key, keyAfter } from "../../engine/base/bytes.ts";
 import { EVERYWHERE, isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
 import { entriesIn } from "../../engine/client/backup/chain-files.ts";
 import type { Chain } from "../../engine/client/backup/chain.ts";
+import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
 import { withPrefix } from "../../engine/client/backup/entries.ts";
 import { BackupError, type Run } from "../../engine/client/backup/ports.ts";
 import {
@@ -33,45 +33,68 @@ import {
   type Repair,
   toBuild,
 } from "./collection-definitions.ts";
+import {
+  removeDefinitions,
+  storeMarked,
+  type WholeCollections,
+  wholeCollections,
+} from "./whole-collections.ts";
 
 interface Cut {
   readonly indexes: IndexesToBuild;
   readonly spoiling: readonly Spoiling[];
+  /** The collections that lie wholly in the range. */
+  readonly whole: WholeCollections;
   readonly target?: Target;
 }
 
-const NO_CUT: Cut = { indexes: NO_INDEXES, spoiling: [] };
+export interface MarkedRequest extends RestoreRequest {
+  readonly repair?: Repair | undefined;
+  /** No program can open the target before the restore is complete. */
+  readonly isHidden: boolean;
+  /** Awaited before the first key is written, after the last check that may refuse the restore. */
+  readonly beforeWrites?: (() => Promise<void>) | undefined;
+}
+
+const NO_WHOLE: WholeCollections = { spoiling: [], removed: [] };
+const NO_CUT: Cut = { indexes: NO_INDEXES, spoiling: [], whole: NO_WHOLE };
 
 /**
  * Restores the chain `restored`, after it has announced and marked the indexes that this spoils.
  */
 export async function restoreWithMarks(
   run: Run,
-  request: RestoreRequest & { readonly repair?: Repair | undefined },
+  request: MarkedRequest,
   restored: Chain,
   warn: (text: string) => void,
 ): Promise<{ readonly result: RestoreResult; readonly indexes: IndexesToBuild }> {
   let cut = NO_CUT;
   const definitionKeys = (): Key[] =>
-    cut.spoiling
-      .filter(({ definition }) => definition)
-      .map(({ prefix }) => definitionKeyOf(prefix));
+    [...cut.spoiling.filter(({ definition }) => definition), ...cut.whole.spoiling].map(
+      ({ prefix }) => definitionKeyOf(prefix),
+    );
   const hasChanged = ({ keys, present, deleted = 0 }: RestoreResult): boolean =>
     keys + present + deleted + definitionKeys().length > 0;
-  const result = await restoreBackup(run, {
+  const written = await restoreBackup(run, {
     ...request,
     chain: restored,
     async keysToSkip() {
       cut = await cutBy(run, request, restored);
       return definitionKeys();
     },
-    aroundWrites(write) {
-      const { indexes, spoiling, target } = cut;
+    async aroundWrites(write) {
+      const { indexes, spoiling, whole, target } = cut;
+      await request.beforeWrites?.();
       if (request.repair === undefined) indexWarnings(indexes, "restore").forEach(warn);
       if (target === undefined) return write();
-      return whileMarked(target.client, spoiling, target.options, write, hasChanged);
+      const own = [...spoiling, ...whole.spoiling];
+      const all = request.isHidden ? own : await storeMarked(target, own);
+      const done = await whileMarked(target.client, all, target.options, write, hasChanged);
+      await removeDefinitions(target, whole.removed);
+      return done;
     },
   });
+  const result = withDefinitions(written, cut.whole);
   if (request.repair !== undefined && cut.target !== undefined) {
     const left = await request.repair(cut.target, hasChanged(result) ? cut.indexes : NO_INDEXES);
     indexWarnings(left, "restore").forEach(warn);
@@ -83,23 +106,24 @@ export async function restoreWithMarks(
 }
 
 /** `restored` is the chain as of the restored time, which has only the keys of the range. */
-async function cutBy(run: Run, request: RestoreRequest, restored: Chain): Promise<Cut> {
+async function cutBy(run: Run, request: MarkedRequest, restored: Chain): Promise<Cut> {
   const [backup] = request.chain;
   const { addPrefix, keyspace = backup.keyspace } = request;
   const range = withPrefix(addPrefix, within(request.range ?? EVERYWHERE, backup));
   const prefixes = [...new Set([range.start, range.end].flatMap(possiblePrefixes))].filter(
-    (prefix) => !isEmptyRange(within(keysOf(prefix), range)),
+    (prefix) => isCut(range, [keysOf(prefix)]),
   );
-  if (backup.mode === "raw" || prefixes.length === 0) return NO_CUT;
-  const client = new TxnClient(run.connect(backup.mode, keyspace));
+  if (backup.mode === "raw") return NO_CUT;
+  const data = new ClusterData(run, { ...backup, keyspace });
+  const client = new TxnClient(data.cluster);
   const options = { timeoutMs: run.timeoutMs, signal: run.stop };
-  const present = await readDefinitions({ client, options }, prefixes);
+  const target = { client, options };
+  const present = await readDefinitions(target, prefixes);
   const collections: AffectedCollection[] = [];
   const spoiling: Spoiling[] = [];
   for (const prefix of prefixes) {
     const own = present.get(prefix);
     const isReplaced = own !== undefined && request.replace === true;
-    if (!isReplaced && !isCut(range, [keysOf(prefix)])) continue;
     const key = definitionKeyOf(prefix);
     const isInRange = inRange(key, range.start, range.end);
     const saved = (chain: Chain): Promise<Uint8Array | undefined> =>
@@ -129,8 +153,26 @@ async function cutBy(run: Run, request: RestoreRequest, restored: Chain): Promis
       definition: parseDefinition(bytes) && bytes,
     });
   }
-  const indexes = toBuild(collections);
-  return { indexes, spoiling, target: { client, options } };
+  const { replace = false, resume } = request;
+  const wanted = { chain: restored, range, addPrefix, replace, resume };
+  const whole = request.isHidden
+    ? NO_WHOLE
+    : await wholeCollections(data, target, wanted, new Set(prefixes));
+  return { indexes: toBuild(collections), spoiling, whole, target };
+}
+
+/** Counts the definitions that the target has gained or lost, like the other keys. */
+function withDefinitions(
+  result: RestoreResult,
+  { spoiling, removed }: WholeCollections,
+): RestoreResult {
+  const added = spoiling.filter(({ known }) => known === undefined);
+  const bytes = added.reduce(
+    (sum, { prefix, definition }) => sum + definitionKeyOf(prefix).length + definition!.length,
+    result.bytes,
+  );
+  const deleted = result.deleted !== undefined && { deleted: result.deleted + removed.length };
+  return { ...result, keys: result.keys + added.length, bytes, ...deleted };
 }
 
 const keysOf = (prefix: Key): KeyRange => ({ start: prefix, end: `${prefix}\xff` as Key });

@@ -8,7 +8,7 @@ import type { RestoreRequest, RestoreResult } from "../../engine/client/backup/r
 import { ClientError } from "../../engine/client/errors.ts";
 import { CLUSTER_FILE, type ClusterFile, countsOf, readClusterFile } from "./cluster-file.ts";
 import type { IndexesToBuild, Repair } from "./collection-definitions.ts";
-import { restoreWithMarks } from "./cut-collections.ts";
+import { type MarkedRequest, restoreWithMarks } from "./cut-collections.ts";
 import { type Point, withPoint } from "./point.ts";
 import { leadOf, leftOutOf } from "./warnings.ts";
 
@@ -20,6 +20,7 @@ export interface LoadRequest extends RestoreRequest {
   readonly isEmbedded: boolean;
   readonly warn: (text: string) => void;
   readonly repair?: Repair | undefined;
+  readonly beforeWrites?: MarkedRequest["beforeWrites"];
 }
 
 export interface Loaded {
@@ -40,6 +41,8 @@ export interface Loaded {
 /** The options that depend on each other, as the user gave them. */
 export interface GivenOptions {
   readonly replace?: boolean | undefined;
+  readonly replaceRaw?: boolean | undefined;
+  readonly allKeyspaces?: boolean | undefined;
   readonly prefix?: { readonly length: number } | undefined;
   readonly start?: unknown;
   readonly end?: unknown;
@@ -47,6 +50,10 @@ export interface GivenOptions {
 
 export function checkLoadOptions(options: GivenOptions): void {
   const { replace, prefix = "", start, end } = options;
+  if (!replace && (options.replaceRaw || options.allKeyspaces)) {
+    const flag = options.replaceRaw ? "--replace-raw" : "--all-keyspaces";
+    throw new ClientError("misuse", `${flag} needs --replace`);
+  }
   // A missing flag or an empty variable must not replace all keys.
   if (replace && prefix.length === 0 && (start === undefined || end === undefined)) {
     const text = "--replace needs --prefix, or --start and --end; --start= --end= is all keys";
@@ -56,7 +63,8 @@ export function checkLoadOptions(options: GivenOptions): void {
 
 export async function loadBackup(run: Run, given: LoadRequest): Promise<Loaded> {
   const { allowInexact, range, isEmbedded, warn } = given;
-  const request = isEmbedded ? embeddedRequest(given) : given;
+  const isHidden = isEmbedded && given.replace !== true;
+  const request = { ...given, ...(isEmbedded && embeddedRequest(given)), isHidden };
   const [backup] = request.chain;
   const { path } = backup.directory;
   const file = await readClusterFile(backup);

@@ -1,67 +1,171 @@
 /**
  * A log holds the transactional keys of one keyspace, and goes on when other data appears. Its
- * backup must then no longer pass for a complete one, so the cluster file names that data.
+ * backup must then no longer pass for a complete one, so the cluster file records that lack.
+ *
+ * A search precedes each segment, so that the record is there before the log reaches a time that it
+ * concerns. The log waits only briefly for a search, and a slow search is repeated less often.
  */
-import { openBackup } from "../../engine/client/backup/chain.ts";
-import { describeScope, otherScopes } from "../../engine/client/backup/coverage.ts";
+import { keyFromBytes } from "../../engine/base/bytes.ts";
+import type { Timestamp } from "../../engine/base/timestamp.ts";
+import { openBackup, type Stored } from "../../engine/client/backup/chain.ts";
+import {
+  describeScope,
+  type OtherScope,
+  otherScopes,
+} from "../../engine/client/backup/coverage.ts";
+import { quoted } from "../../engine/client/backup/entries.ts";
 import { clusterInfo } from "../../engine/client/backup/pd-calls.ts";
-import { isCancellation } from "../../engine/client/backup/phase.ts";
-import type { Directory, Run } from "../../engine/client/backup/ports.ts";
+import { backoffOf, type Directory, type Run } from "../../engine/client/backup/ports.ts";
+import { Ending } from "../../engine/client/calls/signals.ts";
+import type { Cluster } from "../../engine/client/routing/cluster.ts";
 import { problemOf } from "../problem.ts";
-import { readClusterFile, writeClusterFile } from "./cluster-file.ts";
+import {
+  type ClusterFile,
+  type EtcdKey,
+  type Lack,
+  readClusterFile,
+  writeClusterFile,
+} from "./cluster-file.ts";
+import { lacksOfParts, openDimensions, recordedLacks } from "./lacks.ts";
 import { notInBackup } from "./warnings.ts";
 
-/** A search asks every region, so the pause after it grows with its duration. */
-const PAUSE_FACTOR = 500;
+/** Well below the 10 s after which stores end the subscriptions of a feed that is not read. */
+const MAX_WAIT_MS = 2000;
+/** A search asks every region. One that outlasts the wait takes at most 5 % of the time. */
+const PAUSE_FACTOR = 20;
 const MAX_PAUSE_MS = 3_600_000;
 
-export interface ScopeWatch {
-  /** Starts a search in the background, if one is due. The snapshot must be complete. */
-  readonly poll: () => void;
-  /** Resolves when no search is running. */
-  readonly settled: () => Promise<void>;
+export interface ScopeSources {
+  /** Reads the cluster's etcd keys as a backup does. */
+  readonly etcdKeys: (run: Run) => Promise<readonly EtcdKey[]>;
+  readonly warn: (text: string) => void;
 }
 
-export function watchScopes(
-  run: Run,
-  directory: Directory,
-  warn: (text: string) => void,
-): ScopeWatch {
-  let [dueAtMs, running] = [0, Promise.resolve()];
-  const search = async (): Promise<void> => {
+interface Opened {
+  readonly backup: Stored;
+  readonly file: ClusterFile | undefined;
+  readonly parts: readonly Stored[];
+}
+
+export class ScopeWatch {
+  /** It has its own `stop`, because the last segment is written after the log's run has stopped. */
+  readonly #run: Run;
+  readonly #directory: Directory;
+  readonly #sources: ScopeSources;
+  #opened: Opened | undefined;
+  /** When the last search began that has ended. */
+  #searchedAt: Timestamp | undefined;
+  #running: Promise<void> = Promise.resolve();
+  /** Resolves when the search has ended, or the log has waited long enough for it. */
+  #awaited: Promise<void> = Promise.resolve();
+  #dueAtMs = 0;
+  #problem = "";
+
+  constructor(run: Run, directory: Directory, sources: ScopeSources) {
+    // The searches share their caches of regions.
+    const clusters = new Map<string, Cluster>();
+    const connect: Run["connect"] = (mode, keyspace) => {
+      const name = `${mode} ${keyspace ?? ""}`;
+      if (!clusters.has(name)) clusters.set(name, run.connect(mode, keyspace));
+      return clusters.get(name)!;
+    };
+    this.#run = { ...run, connect, stop: new Ending() };
+    this.#directory = directory;
+    this.#sources = sources;
+  }
+
+  /** The backup and all that it is known to lack. Undefined before the first search. */
+  get found(): { readonly backup: Stored; readonly lacks: readonly Lack[] } | undefined {
+    if (this.#opened === undefined) return undefined;
+    const { backup, file, parts } = this.#opened;
+    return { backup, lacks: [...recordedLacks(backup, file), ...lacksOfParts(backup, parts)] };
+  }
+
+  /** Searches for what the log would lack at `timestamp`. The snapshot must be complete. */
+  cover(timestamp: Timestamp): Promise<void> {
+    if (this.#searchedAt !== undefined && timestamp <= this.#searchedAt) return Promise.resolve();
+    if (performance.now() < this.#dueAtMs) return this.#awaited;
+    this.#running = this.#timedSearch();
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = setTimeout(resolve, MAX_WAIT_MS);
+    void this.#running.then(() => (clearTimeout(timer), resolve()));
+    return (this.#awaited = promise);
+  }
+
+  /** Resolves when the watch no longer writes to the directory. */
+  close(): Promise<void> {
+    this.#run.stop.abort();
+    return this.#running;
+  }
+
+  async #timedSearch(): Promise<void> {
     const startedAtMs = performance.now();
-    dueAtMs = Infinity;
+    this.#dueAtMs = Infinity;
     try {
-      for (const what of await recordNewScopes(run, directory)) warn(notInBackup(what));
+      await this.#search();
     } catch (error) {
-      if (!isCancellation(error) && !run.stop.aborted)
-        warn(`cannot search for data that the log lacks: ${problemOf(error)}`);
+      const problem = `cannot search for data that the log lacks: ${problemOf(error)}`;
+      if (!this.#run.stop.aborted && problem !== this.#problem) this.#sources.warn(problem);
+      this.#problem = problem;
+      // The duration of an outage says nothing about the cost of a search.
+      this.#dueAtMs = 0;
+      return;
     }
-    const nowMs = performance.now();
-    dueAtMs = nowMs + Math.min(PAUSE_FACTOR * (nowMs - startedAtMs), MAX_PAUSE_MS);
-  };
-  return {
-    poll() {
-      if (performance.now() >= dueAtMs) running = search();
-    },
-    settled: () => running,
-  };
+    const tookMs = performance.now() - startedAtMs;
+    const pauseMs = tookMs <= MAX_WAIT_MS ? 0 : Math.min(PAUSE_FACTOR * tookMs, MAX_PAUSE_MS);
+    [this.#dueAtMs, this.#problem] = [performance.now() + pauseMs, ""];
+  }
+
+  async #search(): Promise<void> {
+    const run = this.#run;
+    const { backup, file, parts } = (this.#opened ??= await this.#open());
+    if (file === undefined) return;
+    const cluster = run.connect("transactional", undefined);
+    const now = await cluster.placement.timestamp(backoffOf(run, cluster));
+    const after = String(this.#searchedAt ?? backup.timestamp);
+    const known = recordedLacks(backup, file);
+    const isKnown = ({ folder, mode, keyspace }: OtherScope): boolean =>
+      backup.parts?.some((part) => part.folder === folder) === true ||
+      known.some((lack) => lack.keyspace === keyspace && [mode, "keyspace"].includes(lack.kind));
+    const info = await clusterInfo(run, cluster);
+    const coverage = { scope: backup, spans: openDimensions(backup), info };
+    const added = (await otherScopes(run, coverage, isKnown)).map((other): Lack => {
+      const { mode, keyspace, example } = other;
+      const kind = example === undefined ? "keyspace" : mode;
+      return { kind, keyspace, after, text: describeScope(other) };
+    });
+    if (!known.some(({ kind }) => kind === "etcd")) {
+      const key = firstChanged(file.etcdKeys ?? [], await this.#sources.etcdKeys(run));
+      const text = `the changes of etcd keys after the snapshot, such as ${key}`;
+      if (key !== undefined) added.push({ kind: "etcd", after, text });
+    }
+    if (added.length > 0) {
+      const texts = added.map(({ text }) => text);
+      const lacks = [...(file.lacks ?? []), ...added];
+      // Earlier releases repeat only `leftOut`.
+      const next = { ...file, leftOut: [...file.leftOut, ...texts], lacks };
+      await writeClusterFile(backup, next);
+      this.#opened = { backup, file: next, parts };
+      for (const text of texts) this.#sources.warn(notInBackup(text));
+    }
+    this.#searchedAt = now;
+  }
+
+  async #open(): Promise<Opened> {
+    const [directory, { digest }] = [this.#directory, this.#run];
+    const backup = await openBackup(directory, digest);
+    const parts: Stored[] = [];
+    for (const { folder } of backup.parts ?? [])
+      parts.push(await openBackup(directory.folder(folder), digest));
+    return { backup, file: await readClusterFile(backup), parts };
+  }
 }
 
-/** Returns the descriptions that it has added to the cluster file. */
-async function recordNewScopes(run: Run, directory: Directory): Promise<readonly string[]> {
-  const backup = await openBackup(directory, run.digest);
-  const { spans = [], parts = [] } = backup;
-  const file = spans.length === 0 ? undefined : await readClusterFile(backup);
-  if (file === undefined) return [];
-  const info = await clusterInfo(run, run.connect("transactional", undefined));
-  const isNamed = (what: string): boolean =>
-    file.leftOut.some((known) => `${known},`.startsWith(`${what},`));
-  const added = (await otherScopes(run, { scope: backup, spans, info }))
-    .filter(({ folder }) => !parts.some((part) => part.folder === folder))
-    .filter(({ example: _, ...scope }) => !isNamed(describeScope(scope)))
-    .map((other) => `${describeScope(other)}, which the log cannot hold: back them up separately`);
-  if (added.length > 0)
-    await writeClusterFile(backup, { ...file, leftOut: [...file.leftOut, ...added] });
-  return added;
+/** The quoted key of a pair that only one of the lists has. */
+function firstChanged(saved: readonly EtcdKey[], found: readonly EtcdKey[]): string | undefined {
+  const [before, now] = [saved, found].map(
+    (pairs) => new Set(pairs.map(({ key, value }) => `${key} ${value}`)),
+  ) as [Set<string>, Set<string>];
+  const [pair] = before.symmetricDifference(now);
+  return pair && quoted(keyFromBytes(Buffer.from(pair.split(" ")[0]!, "hex")));
 }

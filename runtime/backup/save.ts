@@ -11,12 +11,13 @@ import {
   otherScopes,
 } from "../../engine/client/backup/coverage.ts";
 import { lastSegmentNumber } from "../../engine/client/backup/log-segment.ts";
-import { MANIFEST, type Part } from "../../engine/client/backup/manifest.ts";
+import { MANIFEST, type Part, PLAN } from "../../engine/client/backup/manifest.ts";
 import type { BackupRequest } from "../../engine/client/backup/plan.ts";
 import { type Directory, refuse, type Run } from "../../engine/client/backup/ports.ts";
 import { type ClusterFile, NO_PLACEMENT, writeClusterFile } from "./cluster-file.ts";
 import type { BackupDirectory } from "./directory.ts";
 import { basesOfPart, openParts } from "./parts.ts";
+import { timeOf } from "./times.ts";
 import { outdatedFiles } from "./warnings.ts";
 
 export interface SaveRequest extends Omit<BackupRequest, "onPlanned" | "location" | "spans"> {
@@ -37,8 +38,15 @@ export const newMark = (): bigint => randomBytes(8).readBigUInt64BE() | 1n;
 export function saveBackup(run: Run, request: SaveRequest): Promise<readonly [Chain, ...Chain[]]> {
   const { directory, warn } = request;
   return directory.whileLocked(async () => {
-    const wasComplete = (await directory.list()).includes(MANIFEST);
+    const names = await directory.list();
+    const wasComplete = names.includes(MANIFEST);
     const coverage = await coverageOf(run, request);
+    // The plan is removed last, so a run that has left it has not reported its success.
+    if (wasComplete && !names.includes(PLAN) && request.timestamp === undefined) {
+      refuse(
+        `${directory.path} already holds a complete backup of ${timeOf(coverage.existing!.timestamp)}, so --resume would save nothing: take a new backup in another directory`,
+      );
+    }
     const spans = coverage.existing === undefined ? coverage.spans : coverage.existing.spans;
     const whole = { ...coverage, spans: spans ?? [] };
     const others = wasComplete ? [] : await otherScopes(run, whole);
@@ -60,7 +68,9 @@ export function saveBackup(run: Run, request: SaveRequest): Promise<readonly [Ch
       const [bases, { verify }] = [rest.map((base) => base.directory), request];
       await takeBackup(run, { directory: part.directory, bases, resume: true, verify });
     }
-    warn(`${directory.path} already held a complete backup; nothing new was saved`);
+    warn(
+      `${directory.path} already held the complete backup of ${timeOf(chain[0].timestamp)}; nothing new was saved`,
+    );
     return [chain, ...parts];
   });
 }

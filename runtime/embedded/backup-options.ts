@@ -57,7 +57,7 @@ export interface TransferOptions {
 export interface BackupOptions extends TransferOptions {
   /** The time of the snapshot: a timestamp, a date or an RFC 3339 time. The default is now. */
   readonly timestamp?: bigint | Date | string | undefined;
-  /** Continues an interrupted backup. */
+  /** Continues an interrupted backup. It is refused if the backup is complete. */
   readonly resume?: boolean | undefined;
   /** How long an interrupted backup holds back garbage collection: one minute by default. */
   readonly gcTtlMs?: number | undefined;
@@ -74,6 +74,8 @@ export interface RestoreOptions extends TransferOptions {
   readonly transactional?: boolean | undefined;
   /** Accepts a time at which an import or a range deletion left a gap in the log. */
   readonly allowInexact?: boolean | undefined;
+  /** Accepts a backup that lacks data which no option has left out, such as later raw keys. */
+  readonly allowIncomplete?: boolean | undefined;
   /** Is put before every restored key. */
   readonly addPrefix?: string | Uint8Array | undefined;
   /** Makes `prefix`, or `start` to `end`, of a closed database equal to the backup. */
@@ -145,10 +147,22 @@ export const RESTORE_RULES: OptionRules = {
   ),
   transactional: flag(),
   allowInexact: flag(),
+  allowIncomplete: flag(),
   addPrefix: key(),
   replace: flag("overwrite"),
   allowEarlyExpiry: flag("allowsEarlyExpiry"),
-  ...only("a cluster", "raw", "keyspace", "fromKeyspace", "placement", "permissions", "resume"),
+  ...only(
+    "a cluster",
+    "raw",
+    "keyspace",
+    "fromKeyspace",
+    "placement",
+    "permissions",
+    "resume",
+    "allKeyspaces",
+    "replaceRaw",
+    "abandon",
+  ),
 };
 
 export const emitWarning = (message: string): void => process.emitWarning(message, "RutileWarning");

@@ -30,6 +30,7 @@ import {
 import { runOf } from "./backup.ts";
 import { IN_MEMORY, openDatabase, TOOL_OPTIONS } from "./database.ts";
 import {
+  accessProblem,
   entriesOf,
   hideDatabase,
   MEMBER_DIRECTORY,
@@ -70,6 +71,8 @@ export function restoreDatabase(
       mode: options.transactional === true ? ("transactional" as const) : undefined,
       bases,
       allowInexact: options.allowInexact === true,
+      allowIncomplete: options.allowIncomplete === true,
+      hasEtcdKeys: false,
       range: rangeGiven(options),
       addPrefix: keyOf(options.addPrefix ?? ""),
       replace: options.replace === true,
@@ -103,7 +106,7 @@ export async function withTargetDatabase<T>(
   if (!exists) return withNewDatabase(path, fill);
   if (!existsSync(join(path, STORE_DIRECTORY))) {
     const text = `${path} holds no embedded database: it has no folder ${STORE_DIRECTORY}/`;
-    throw new ClientError("misuse", text);
+    throw new ClientError("misuse", accessProblem(path) ?? text);
   }
   const { cluster, database } = await openDatabase(path, TOOL_OPTIONS);
   return fill(cluster).finally(database.close);

@@ -1,77 +1,21 @@
 /** What a backup saves besides its keys, and what it says about the rest. */
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { openBackup } from "../../engine/client/backup/chain.ts";
 import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
-import { lastSegmentNumber } from "../../engine/client/backup/log-segment.ts";
 import { backoffOf } from "../../engine/client/backup/ports.ts";
-import {
-  backup,
-  type BackupFlags,
-  restore,
-  type RestoreFlags,
-} from "../../admin/backup/commands.ts";
 import { BackupDirectory, sha256 } from "../../runtime/backup/directory.ts";
 import { withRun } from "../../admin/backup/host.ts";
-import { follow } from "../../admin/backup/log.ts";
-import { connectRaw, connectTxn } from "../../runtime/client/index.ts";
-import { afterRun, suite } from "../harness.ts";
-import { eventually } from "../runtime/eventually.ts";
-import { type SmallPlan, startSmallCluster } from "../runtime/small-cluster.ts";
+import { suite } from "../harness.ts";
+import type { SmallPlan } from "../runtime/small-cluster.ts";
+import { commandsInScratch, start, write } from "./commands.ts";
 import { entry, GOLDEN, messageOf } from "./fixtures.ts";
 import { addPlacement, api, etcdValueOf, placementOf } from "./placement.ts";
 
 const test = suite("backup: cluster state");
 
-const root = mkdtempSync(join(tmpdir(), "rutile-cluster-state-"));
-afterRun(() => rmSync(root, { recursive: true }));
-
-async function start(plan: SmallPlan = {}): Promise<string> {
-  const cluster = await startSmallCluster(plan);
-  afterRun(() => cluster.stop());
-  const { client, close } = connectTxn(
-    cluster.pd,
-    plan.tikv === undefined ? {} : { keyspace: "a" },
-  );
-  await (await client.snapshot()).get("ready").finally(close);
-  return cluster.pd;
-}
-
-/** Runs a command, and returns what it prints. */
-async function outputOf(command: () => Promise<void>): Promise<string> {
-  const { log, error } = console;
-  const lines: string[] = [];
-  console.log = console.error = (line: string): void => void lines.push(line);
-  await command().finally(() => Object.assign(console, { log, error }));
-  return lines.join("\n");
-}
-
-const FLAGS = { concurrency: 2, quiet: true, timeout: 60_000, encoding: "escaped" } as const;
-const backUp = (pd: string, name: string, flags: Partial<BackupFlags> = {}): Promise<string> =>
-  outputOf(() => backup(join(root, name), { ...FLAGS, pd, gcTtl: 600, ...flags }));
-const restoreInto = (
-  pd: string,
-  name: string,
-  flags: Partial<RestoreFlags> = {},
-): Promise<string> => outputOf(() => restore(join(root, name), { ...FLAGS, pd, ...flags }));
-
-async function write(
-  pd: string,
-  kind: "raw" | "txn",
-  key: string,
-  { columnFamily, ...options }: { keyspace?: string; columnFamily?: "write" } = {},
-): Promise<void> {
-  const value = "long enough for the column family default ".repeat(10);
-  if (kind === "raw") {
-    const { client, close } = connectRaw(pd, options);
-    await client.put(key, value, { columnFamily }).finally(close);
-  } else {
-    const { client, close } = connectTxn(pd, options);
-    await client.transaction((t) => t.put(key, value)).finally(close);
-  }
-}
+const { root, backUp, restoreInto } = commandsInScratch();
 
 const COUNTS = "1 resource group, 2 placement rules, 1 region label rule, 1 etcd key";
 const RAW_WARNING = 'warning: not in the backup: raw keys, such as "session"';
@@ -118,42 +62,31 @@ test("an increment and --replace cover the raw keys, and one refused part stops 
   await write(target, "raw", "s3");
   assert.match(await messageOf(restoreInto(target, "next")), /raw keys: the target is not empty/);
   const all = { replace: true, start: "", end: "", verify: true, placement: false } as const;
-  assert.match(await restoreInto(target, "next", all), /restored 3 keys.*; deleted 1 key/);
-  assert.match(await restoreInto(source, "full", all), /restored 0 keys.*; deleted 1 key/);
+  const both = { ...all, replaceRaw: true } as const;
+  assert.match(await restoreInto(target, "next", both), /restored 3 keys.*; deleted 1 key/);
+  assert.match(await restoreInto(source, "full", both), /restored 0 keys.*; deleted 1 key/);
+});
+
+test("--replace needs a flag if the backup or the target has raw keys in its range", async () => {
+  await write(target, "raw", "new/1");
+  const replace = (name: string, prefix: string, flags = {}): Promise<string> =>
+    restoreInto(target, name, { replace: true, prefix, ...flags });
+  for (const prefix of ["new/", "session"])
+    assert.match(await messageOf(replace("full", prefix)), /--transactional, or .* --replace-raw/);
+  assert.match(await replace("full", "ro"), "deleted 0 keys");
+  assert.match(await replace("full", "new/", { transactional: true }), "deleted 0 keys");
+  assert.match(await messageOf(replace("raw", "new/")), "confirm that with --raw");
+  assert.match(await replace("raw", "new/", { raw: true }), "deleted 1 key");
+  assert.match(
+    await messageOf(restoreInto(target, "full", { replaceRaw: true })),
+    "needs --replace",
+  );
 });
 
 test("--at may name the snapshot of a backup with raw keys", async () => {
   const { timestamp: at } = await openBackup(new BackupDirectory(join(root, "full")), sha256);
-  const flags = { at, replace: true, prefix: "s" } as const;
+  const flags = { at, replace: true, replaceRaw: true, prefix: "s" } as const;
   assert.match(await restoreInto(source, "full", flags), "restored 0 keys");
-});
-
-test("a log goes on when raw keys appear, and its restore names what it lacks", async () => {
-  await write(source, "raw", "log/old");
-  await backUp(source, "log", { prefix: "log/" });
-  await write(source, "txn", "log/row");
-  await write(source, "raw", "log/new", { columnFamily: "write" });
-  const directory = new BackupDirectory(join(root, "log"));
-  const options = { concurrency: 1, gcTtlSeconds: 600, quiet: true };
-  const output = await outputOf(() =>
-    withRun({ endpoints: [source], options: {}, timeoutMs: 60_000 }, options, async (run) => {
-      const request = { directory, bases: [], resume: true, verify: false, mark: 1n };
-      const following = follow(run, request, { flushInterval: 10, quiet: true });
-      const isNoted = (): boolean =>
-        readFileSync(join(root, "log", "cluster.json"), "utf8").includes("log/new");
-      const found = await openBackup(directory, sha256);
-      await eventually(
-        "a segment and the note",
-        async () => isNoted() && (await lastSegmentNumber(found)) > 0,
-      ).finally(() => run.stop.abort());
-      await following;
-    }),
-  );
-  const lacking = 'not in the backup: raw keys of the column family write, such as "log/new"';
-  assert.is(output.split(lacking).length, 2);
-  const restored = await restoreInto(await start(), "log");
-  assert.match(restored, lacking);
-  assert.match(restored, "not in the backup: the changes of the raw keys after");
 });
 
 test("a restore of a part or to another place leaves the placement state out, and says so", async () => {
@@ -203,11 +136,17 @@ test("a whole restore brings back resource groups, rules and labels, and replace
   assert.equal(await placementOf(empty), changed);
 });
 
-test("resuming a complete backup says that it saved nothing, and --verify reads the cluster", async () => {
-  assert.match(await backUp(source, "full", { resume: true }), "nothing new was saved");
+test("a complete backup is resumed only with its timestamp, and --verify reads the cluster", async () => {
+  assert.match(await messageOf(backUp(source, "full", { resume: true })), "would save nothing");
+  const { timestamp } = await openBackup(new BackupDirectory(join(root, "full")), sha256);
+  assert.match(await backUp(source, "full", { resume: true, timestamp }), "nothing new was saved");
+  // A run that was killed after its manifest has left its plan.
+  cpSync(join(root, "plain", "manifest.json"), join(root, "plain", "plan.json"));
+  assert.match(await backUp(source, "plain", { resume: true }), "nothing new was saved");
+  assert.match(await messageOf(backUp(source, "plain", { resume: true })), "would save nothing");
   // An ingestion below the backup's timestamp changes its snapshot.
   await ingestBefore(source, join(root, "full"));
-  const again = backUp(source, "full", { resume: true, verify: true });
+  const again = backUp(source, "full", { resume: true, timestamp, verify: true });
   assert.match(await messageOf(again), 'key "late" is missing from the backup');
 });
 
@@ -216,7 +155,7 @@ test("a backup has every keyspace, and its restore creates them", async () => {
     pd: { "keyspace.pre-alloc": names },
     tikv: { "storage.api-version": 2 },
   });
-  const [pd, empty] = await Promise.all([start(plan(["a", "b"])), start(plan(["a"]))]);
+  const [pd, empty] = await Promise.all([start(plan(["a", "b"]), "a"), start(plan(["a"]), "a")]);
   await write(pd, "raw", "session", { keyspace: "a" });
   await write(pd, "txn", "row", { keyspace: "b" });
   const output = await backUp(pd, "all");
@@ -228,6 +167,11 @@ test("a backup has every keyspace, and its restore creates them", async () => {
   assert.match(await restoreInto(pd, "all", copy), "restored 1 key");
   const one = await backUp(pd, "a", { keyspace: "a" });
   assert.match(one, /other keyspaces: DEFAULT, b[^]*1 raw key of keyspace a/);
+  await write(pd, "txn", "row2", { keyspace: "b" });
+  const undo = { replace: true, prefix: "row" } as const;
+  assert.match(await messageOf(restoreInto(pd, "all", undo)), /\(DEFAULT, a, b\).*--all-keyspaces/);
+  assert.match(await restoreInto(pd, "all", { ...undo, keyspace: "a" }), "deleted 1 key");
+  assert.match(await restoreInto(pd, "all", { ...undo, allKeyspaces: true }), "deleted 1 key");
   const log = backUp(pd, "never", { follow: true });
   assert.match(await messageOf(log), "--keyspace NAME and --transactional");
 });

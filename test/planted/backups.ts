@@ -208,6 +208,20 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
     scenarios: ["backups"],
   },
   {
+    id: "B27",
+    name: "a backup succeeds although a key was ingested into a range that it had copied",
+    source: "release 0.14.0",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/client/backup/late-ingestions.ts",
+        find: "file === undefined || file.hasUnknownChanges",
+        replace: "file === undefined",
+      },
+    ],
+    scenarios: ["backups"],
+  },
+  {
     id: "B30",
     name: "a restore uploads whole files that an incremental backup has changed",
     source: "design note 026",

@@ -1,7 +1,9 @@
 /**
- * `health`: the placement leader's verdict, a timestamp, and a call to each store. The leader
- * notices a dead store only after its heartbeats have been missing for a while.
+ * `health`: the placement leader's verdict, a timestamp, a call to each store, and unfinished
+ * restores. The leader notices a dead store only after its heartbeats have been missing for a
+ * while.
  */
+import { Ending } from "../../../engine/client/calls/signals.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type {
   Health,
@@ -9,6 +11,8 @@ import type {
   StoreRow,
 } from "../../../engine/placement/admin/dashboard-types.ts";
 import { HEALTH_SERVICE } from "../../../engine/protocol/services.ts";
+import { PdAccess } from "../../backup/pd-access.ts";
+import { unfinishedRestores } from "../../backup/restore-records.ts";
 import type { Connection } from "../../cli/connection.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
 import { pdRequest } from "../../cli/pd-http.ts";
@@ -64,10 +68,11 @@ async function check(session: Session): Promise<Report> {
   }
   const stores = { count: all.length, serving: expected.length - failures.length };
   let { status } = overview.health;
-  if (status === "healthy" && failures.length > 0) status = "degraded";
+  const restores = await restoresOf(session);
+  if (status === "healthy" && failures.length + restores.length > 0) status = "degraded";
   if (stores.serving === 0) status = "unavailable";
   const { clusterId: id, members, regions } = overview;
-  const problems = [...failures, ...overview.health.problems];
+  const problems = [...failures, ...overview.health.problems, ...restores];
   const nodes = [
     ...members.map(({ name, url }) => ({ name: `member ${name}`, address: url })),
     ...expected.map((store) => ({ name: `store ${store.id}`, address: store.address })),
@@ -84,6 +89,15 @@ async function check(session: Session): Promise<Report> {
     ...(indexes?.isCut === true && { indexesUnchecked: true }),
   };
   return { status, problems, ...(warnings.length > 0 && { warnings }), cluster: summary };
+}
+
+function restoresOf({ cluster, connection, options }: Session): Promise<string[]> {
+  const run = { connect: () => cluster, stop: new Ending(), timeoutMs: options.timeoutMs };
+  return unfinishedRestores(new PdAccess(run, connection)).catch((error: unknown) => {
+    // A cluster of feature level 1 has no etcd store.
+    if (error instanceof CommandError && error.status === EXIT.refused) return [];
+    throw error;
+  });
 }
 
 /** The problem, if the store does not serve. */

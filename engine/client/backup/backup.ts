@@ -10,6 +10,7 @@ import { type Chain, checkFiles } from "./chain.ts";
 import { asChange, type Compared, differences } from "./comparison.ts";
 import { DataFileWriter, type FileInfo } from "./data-file.ts";
 import { counted, type Entries, nextChunk } from "./entries.ts";
+import { requireNoLateIngestion } from "./late-ingestions.ts";
 import { byStart, encodeManifest, gapsOf, MANIFEST, PLAN } from "./manifest.ts";
 import { leaveMark, takesMarks } from "./marks.ts";
 import { GcBarrier } from "./pd-calls.ts";
@@ -52,6 +53,9 @@ export async function takeBackup(run: Run, request: BackupRequest): Promise<Chai
       await leaveMark(job, mark);
       chain = [{ ...plan, files, mark }, ...bases];
     }
+    // A verification has compared everything. Without a mark, the database is read-only.
+    if (!request.verify && !request.isFollowed && mark !== undefined && !data.isRaw)
+      await requireNoLateIngestion(comparedWith(job, chain), chain[0].mark);
     if (parts.length > 0) chain = [{ ...chain[0], parts }, ...bases];
     await request.onCopied?.(chain[0]);
     await directory.write(MANIFEST, encodeManifest(chain[0], run.digest));

@@ -25,14 +25,18 @@ export type ChainFiles = AsyncGenerator<ChainFile, void, undefined>;
 
 type Reading = Pick<Run, "digest" | "sizes">;
 
-/** The files that hold the keys of `range` at the newest backup, in order. None is empty. */
+/**
+ * The files that hold the keys of `range` at the newest backup, in order, without the ascending
+ * keys `omitted`. None is empty.
+ */
 export async function* chainFiles(
   run: Reading,
   chain: readonly Stored[],
   range: KeyRange,
+  omitted: readonly Key[] = [],
 ): ChainFiles {
   const full = chain.at(-1)!;
-  const changes = new Changes(run, chain.slice(0, -1), range);
+  const changes = new Changes(run, chain.slice(0, -1), range, omitted);
   for (const info of filesIn(full, range)) {
     const own = within(info, range);
     if (!changes.isLoaded) await changes.load();
@@ -106,6 +110,10 @@ async function* merge(
   if (writer.bytes > 0) yield finish();
 }
 
+async function* deletesOf(keys: readonly Key[]): Entries {
+  yield keys.map((key) => ({ key, value: undefined, expiresAt: 0 }));
+}
+
 /** The newest put or delete of each key that the incremental backups have. */
 class Changes {
   readonly #entries: Entries | undefined;
@@ -114,10 +122,18 @@ class Changes {
   #at = 0;
 
   /** Newest first. */
-  constructor({ digest }: Reading, backups: readonly Stored[], range: KeyRange) {
-    if (backups.length === 0) return;
+  constructor(
+    { digest }: Reading,
+    backups: readonly Stored[],
+    range: KeyRange,
+    omitted: readonly Key[],
+  ) {
+    const sources = backups.map((backup) => readBackup(backup, range, digest));
+    const keys = omitted.filter((key) => inRange(key, range.start, range.end));
+    if (keys.length > 0) sources.unshift(deletesOf(keys));
+    if (sources.length === 0) return;
     this.#chunk = [];
-    this.#entries = newestOf(backups.map((backup) => readBackup(backup, range, digest)));
+    this.#entries = newestOf(sources);
   }
 
   /** False if `load` must precede `nextIn`. */

@@ -17,6 +17,8 @@ const CHUNK_ENTRIES = 1024;
 export interface Compared extends SnapshotSource {
   /** Newest first, and not empty. */
   readonly chain: readonly Stored[];
+  /** Keys of the cluster that may differ. */
+  readonly skipped?: ReadonlySet<Key>;
 }
 
 /** Called for each key that one side lacks, or has with another value or expiry. */
@@ -33,10 +35,12 @@ export function differences(
   totals: Totals,
   select: Select,
 ): Entries {
-  const { data, chain, prefix } = compared;
+  const { data, chain, prefix, skipped } = compared;
   const range = withoutPrefix(prefix, target);
-  const saved = chainCursors(data.run, chain, range);
-  return joinFiles(saved, snapshotFiles(compared, range, totals), prefix, select);
+  const files = chainCursors(data.run, chain, range);
+  return joinFiles(files, snapshotFiles(compared, range, totals), prefix, (saved, found) =>
+    skipped?.has((saved ?? found)!.key) === true ? undefined : select(saved, found),
+  );
 }
 
 /** Yields what `select` returns. The keys that it gets have `prefix`, which the files lack. */

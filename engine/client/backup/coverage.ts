@@ -39,7 +39,9 @@ export async function coverageOf(run: Run, request: BackupRequest): Promise<Cove
   const [base] = request.bases;
   const model = existing ?? (base && (await openBackup(base, run.digest)));
   const info = await clusterInfo(run, run.connect("transactional", undefined));
-  const open = model === undefined ? DIMENSIONS : (model.spans ?? []);
+  // With `cf`, the manifest tells a chain whose user has named the kind from an older one.
+  const ofOlder: readonly Dimension[] = request.mode === "transactional" ? ["cf"] : [];
+  const open = model === undefined ? DIMENSIONS : (model.spans ?? ofOlder);
   const spans = open.filter((dimension) => request[dimension] === undefined);
   if (model !== undefined) return { scope: scopeOf(request, model), spans, existing, info };
   const mode = request.mode ?? (info.isRawOnly ? "raw" : "transactional");
@@ -51,16 +53,19 @@ export async function coverageOf(run: Run, request: BackupRequest): Promise<Cove
 
 /**
  * The scopes that differ from `scope` only in `spans`, and have keys. The transactional scope of a
- * keyspace counts even without any, so that a restore creates the keyspace.
+ * keyspace counts even without any, so that a restore creates the keyspace. Scopes that are
+ * `isKnown` are not searched.
  */
 export async function otherScopes(
   run: Run,
   { scope, spans, info }: Omit<Coverage, "existing">,
+  isKnown: (other: OtherScope) => boolean = () => false,
 ): Promise<OtherScope[]> {
   const found: OtherScope[] = [];
   for await (const other of allScopes(run, scope, spans, info)) {
     const differing = DIMENSIONS.filter((dimension) => other[dimension] !== scope[dimension]);
     if (differing.length === 0 || !differing.every((one) => spans.includes(one))) continue;
+    if (isKnown(other)) continue;
     if (other.isDisabled === true || (differing.includes("keyspace") && isMainOfKeyspace(other)))
       found.push(other);
     else {
@@ -118,7 +123,8 @@ async function* allScopes(
   }
 }
 
-async function firstKey(
+/** The first key of the kind of `data` in the range. */
+export async function firstKey(
   data: ClusterData,
   { start, end }: Scope,
   { apiVersion, isRawOnly, separatesKinds }: ClusterInfo,

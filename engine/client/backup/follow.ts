@@ -43,6 +43,8 @@ export interface FollowRequest extends Omit<BackupRequest, "resume"> {
   readonly flushIntervalMs: number;
   /** Called at the start of the log, and after each segment. */
   readonly onStatus: (status: LogStatus) => void;
+  /** Awaited before the segment that ends at `to` is written. It must end within a few seconds. */
+  readonly beforeSegment?: (to: Timestamp) => Promise<void>;
   /** Called when a range becomes inexact. */
   readonly onGap: (gap: Gap) => void;
   /** Called when the cluster did not answer in time, or is in a flashback. The run goes on. */
@@ -87,7 +89,7 @@ export async function followBackup(run: Run, request: FollowRequest): Promise<vo
       hold.advance(copied.timestamp);
       return hold.during(() => Promise.resolve());
     };
-    [backup] = await takeBackup(run, { ...request, resume: true, onCopied });
+    [backup] = await takeBackup(run, { ...request, resume: true, isFollowed: true, onCopied });
   }
   const last = await lastSegment(backup, run.digest);
   hold.resumeAt(last.to);
@@ -324,6 +326,7 @@ class Follower {
   }
 
   async #flush(): Promise<void> {
+    if (this.#request.beforeSegment) await this.#request.beforeSegment(this.#position);
     const mark = await this.#advanceMark();
     if (mark === undefined) this.#request.onUnmarked?.();
     await this.#log.writeSegment(this.#position, this.#gaps, mark);

@@ -35,6 +35,8 @@ export interface BackupRequest {
   readonly verify: boolean;
   /** A new random number of 64 bits above 0 (`marks.ts`). Without it no mark is left. */
   readonly mark?: bigint | undefined;
+  /** A log continues the snapshot, and records an ingestion during it as a gap. */
+  readonly isFollowed?: boolean;
   /** Where the stores find `directory`, or why they are not asked to write there. */
   readonly location?: StoreLocation | string | undefined;
   /** Tells how this run has made its data files. */

@@ -4,7 +4,7 @@
  * It uploads data files, and sends the entries of those that the stores do not take in batches.
  * With `replace`, it makes up the differences between the target and the backup as ordinary writes.
  */
-import { inRange, type Key, keyAfter, keyToBytes } from "../../base/bytes.ts";
+import { type Key, keyToBytes } from "../../base/bytes.ts";
 import { EVERYWHERE, hullOf, isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { TxnClient } from "../txn/txn-client.ts";
@@ -102,7 +102,10 @@ class Restore {
   readonly #data: ClusterData;
   /** The bounds are keys as the backup has them. */
   readonly #range: KeyRange;
-  #regions: readonly TargetRegion[];
+  readonly #regions: readonly TargetRegion[];
+  #skipped: ReadonlySet<Key> = new Set();
+  /** The same keys as the backup has them, in order. */
+  #omitted: readonly Key[] = [];
   #uploads: FileUploads | undefined;
   #expired = 0;
 
@@ -141,8 +144,8 @@ class Restore {
       await requireTtl(data, this.#regions[0]!.start);
     const { replace = false, addPrefix } = this.#request;
     if (!replace) this.#uploads = await FileUploads.open(data, chain, addPrefix);
-    for (const key of (await this.#request.keysToSkip?.()) ?? [])
-      this.#regions = this.#regions.flatMap((region) => withoutKey(region, key));
+    this.#skipped = new Set(await this.#request.keysToSkip?.());
+    this.#omitted = [...this.#skipped].map((key) => key.slice(addPrefix.length) as Key).sort();
     await checkFiles(run, chain, this.#range, this.#uploads?.isIntact);
     if (replace) return { keys: 0, bytes: 0 };
     return runPhase(run, "checking target", this.#regions, (region, progress) =>
@@ -234,7 +237,9 @@ class Restore {
     const data = this.#data;
     const now = await data.now();
     if (!data.isRaw) await requireNoLocks(data, region, now);
-    const first = (await nextChunk(data.scan(region, now)))?.[0];
+    let first: Entry | undefined;
+    for await (const chunk of data.scan(region, now))
+      if ((first = chunk.find(({ key }) => !this.#skipped.has(key))) !== undefined) break;
     if (first === undefined) return;
     if (!this.#request.resume) {
       const advice = "--resume continues an interrupted restore; --replace overwrites a range";
@@ -249,7 +254,7 @@ class Restore {
     const [run, uploads, { chain, addPrefix: prefix }] = [this.#run, this.#uploads, this.#request];
     const filesFor = (range: KeyRange): ChainFiles => {
       const own = withoutPrefix(prefix, range);
-      if (region.state === "empty") return chainFiles(run, chain, own);
+      if (region.state === "empty") return chainFiles(run, chain, own, this.#omitted);
       return buildFiles(this.#missing(range, commitTs), prefix, own, run.sizes.fileBytes);
     };
     const sendBatches = (range: KeyRange): Promise<void> => {
@@ -294,7 +299,14 @@ class Restore {
 
   #comparedAt(timestamp: Timestamp): Compared {
     const { chain, addPrefix: prefix } = this.#request;
-    return { data: this.#data, chain, prefix, timestamp, hasNewStores: true };
+    return {
+      data: this.#data,
+      chain,
+      prefix,
+      timestamp,
+      hasNewStores: true,
+      skipped: this.#skipped,
+    };
   }
 }
 
@@ -310,15 +322,6 @@ function divide(chain: Chain, range: KeyRange, regionBytes: number): KeyRange[] 
     bytes += dataSizeOf(file);
   }
   return starts.map((start, i) => ({ start, end: starts[i + 1] ?? range.end }));
-}
-
-function withoutKey(region: TargetRegion, key: Key): TargetRegion[] {
-  if (!inRange(key, region.start, region.end)) return [region];
-  const parts = [
-    { ...region, end: key },
-    { ...region, start: keyAfter(key) },
-  ];
-  return parts.filter((part) => !isEmptyRange(part));
 }
 
 /** A batch has at most `maxBytes`, or a single entry. */

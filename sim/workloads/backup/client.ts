@@ -25,6 +25,7 @@ import { crcDigest, valuesIn, Volume } from "./directory.ts";
 import { foreignBase, replaceOneFile } from "./other-history.ts";
 import { type Interruption, markOf, rethrowUnlessExplained, simulatedRun } from "./host.ts";
 import { keyspaceBackupClient } from "./keyspace-client.ts";
+import { backupBesideImport } from "./late-import.ts";
 import {
   type BackupContext,
   type BackupParams,
@@ -43,6 +44,7 @@ const KINDS = [
   [4, "restore"],
   [1, "raw"],
   [1, "advance oracle"],
+  [1, "beside an import"],
 ] as const;
 type Kind = (typeof KINDS)[number][1];
 
@@ -93,6 +95,7 @@ class BackupOperator extends Operator {
     const latest = this.#latest;
     const path = `${this.name}/${number}`;
     if (kind === "raw") return { kind, task: this.#copyRaw(path) };
+    if (kind === "beside an import") return { kind, task: this.#backUpBesideImport(path) };
     if (kind === "advance oracle") return { kind, task: (next) => this.#advanceOracle(next) };
     if (latest !== undefined && kind === "restore")
       return { kind, task: this.#restore(path, latest) };
@@ -164,6 +167,14 @@ class BackupOperator extends Operator {
     );
     return async (random) => {
       const problem = await proceed(this.#run(random, SHORT_TTL_SECONDS));
+      this.expect(problem === undefined, problem ?? "");
+    };
+  }
+
+  #backUpBesideImport(path: string): Task {
+    const proceed = backupBesideImport(this.#volume.directory(path));
+    return async (random) => {
+      const problem = await proceed(() => this.#run(random, SHORT_TTL_SECONDS), markOf(this.world));
       this.expect(problem === undefined, problem ?? "");
     };
   }

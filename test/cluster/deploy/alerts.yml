@@ -73,6 +73,7 @@ tests:
           values: -1x60 -600x420,
         }
       - { series: 'rutile_log_backup_inexact_ranges{instance="import"}', values: 1x10 0x49 1x420 }
+      - { series: 'rutile_log_backup_lacks{instance="raw"}', values: 0x90 1x390 }
       - { series: 'rutile_log_backup_following{instance="new"}', values: 0x480 }
       - { series: 'rutile_log_backup_following{instance="stalled"}', values: 1x480 }
       - { series: 'up{job="rutile-log-backup",instance="ended"}', values: 1x60 0x420 }
@@ -96,6 +97,7 @@ tests:
               value: 1,
             }
           - { labels: '{alertname="RutileLogBackupInexact",instance="import"}', value: 1 }
+          - { labels: '{alertname="RutileLogBackupIncomplete",instance="raw"}', value: 1 }
           - { labels: '{alertname="RutileLogBackupNotStarted",instance="new"}', value: 1 }
           - { labels: '{alertname="RutileNodeDown",instance="ended"}', value: 1 }
   # One certificate has 30 days and an hour left, and another a year.
