@@ -1,5 +1,6 @@
 /** What `rutile ctl` adds for collections. Their code is loaded only by a command that needs it. */
 import { Option } from "commander";
+import { whole } from "../../runtime/cli/numbers.ts";
 import type { CollectionFlags } from "../collections/option.ts";
 import type * as Commands from "../ctl/collections/commands.ts";
 import type * as Transfers from "../export/records/commands.ts";
@@ -19,16 +20,37 @@ export const MIGRATE_OPTIONS: readonly Option[] = [
   new Option("--drop", "drop the stored indexes that the file lacks or declares differently"),
 ];
 
+/** An option that may be given several times. */
+const list = (flags: string, description: string): Option =>
+  new Option(flags, description).argParser((text, earlier?: string) =>
+    earlier === undefined ? text : `${earlier},${text}`,
+  );
+
 export const IMPORT_OPTIONS: readonly Option[] = [
-  new Option(
-    "--key-fields <names>",
-    "with --collection: the columns or fields of the key, such as shop,id",
-  ),
-  new Option(
+  new Option("--key-fields <names>", "the columns or fields of the key, such as shop,id"),
+  list(
     "--types <list>",
-    "of CSV columns that the schema does not decide, such as at=date,note=skip; a type is string, number, decimal-comma, integer, bigint, boolean, date, bytes, json or skip",
+    "of columns or fields that the schema does not decide, such as at=date,note=skip; a type is string, number, decimal-comma, integer, bigint, boolean, date, bytes, json or skip",
   ),
-];
+  list("--rename <list>", "give columns or fields other names, such as 'Flight Date=day,_id=id'"),
+  new Option("--time-zone <zone>", "of times without an offset, such as UTC or Europe/Berlin"),
+  new Option("--round-times", "round times to the milliseconds that a Date holds"),
+  new Option("--round-numbers", "round fractions to the digits that a number holds"),
+  new Option("--charset <name>", "of the file, such as windows-1252 (default: UTF-8)"),
+  new Option(
+    "--from-version <n>",
+    "the collection's version in an export that does not record it",
+  ).argParser(whole(0)),
+  new Option("--columns <names>", "of CSV that has no header, such as shop,id,name"),
+  new Option("--delimiter <character>", "of CSV, or the word tab (default: as in the header)"),
+  new Option("--quoting <style>", "of CSV; backslash is PostgreSQL's text format").choices([
+    "csv",
+    "backslash",
+    "none",
+  ]),
+  new Option("--null <text>", "the cell of CSV that stands for NULL (default: an empty one)"),
+  new Option("--default <text>", "the cell of CSV that leaves an optional field out"),
+].map((option) => option.helpGroup("Options with --collection:"));
 
 const DECLARATION = `
 The file is a module that exports collections, such as this db.mjs:
@@ -50,8 +72,8 @@ declaration. It prints its plan first, works under traffic, and continues if you
 ${examples("migrate db.mjs --dry-run", "migrate db.mjs", "migrate db.mjs --data-dir ./data")}`;
 
 export const IMPORT_HELP: string = `
-With --collection, the input is CSV with a header, or JSON Lines of plain records or of
-{key, value}. Without it, the input has the stored values of an export. All lines are checked
+With --collection, the input is CSV, or JSON Lines of plain records or of an export of
+records. Without it, the input has the stored values of an export. All lines are checked
 before any is written. Equal records are skipped, so you can run an interrupted import again.
 ${examples("import items.csv --collection db.mjs#items --key-fields shop,id --data-dir ./data", "import items.jsonl --collection db.mjs#items --overwrite").replace("The file is", "The file of --collection is")}`;
 
@@ -72,8 +94,9 @@ export const orThrough =
     // Commander passes the arguments, the options and the command.
     const flags = values.at(-2)! as CollectionFlags & Readonly<Record<string, unknown>>;
     if (flags.collection !== undefined) return lazily(name)(...values);
-    for (const option of ["index", "damaged", "types"])
+    for (const option of ["index", "damaged"])
       if (flags[option] !== undefined) usage(`--${option} needs --collection`);
-    if (flags["keyFields"] !== undefined) usage("--key-fields needs --collection");
+    const stray = IMPORT_OPTIONS.find((option) => flags[option.attributeName()] !== undefined);
+    if (name === "importRecords" && stray !== undefined) usage(`${stray.long} needs --collection`);
     return plain(...values);
   };

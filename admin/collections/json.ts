@@ -18,7 +18,8 @@ import { accepts, gives, isSchema, validated } from "../../runtime/client/typed/
 import type { StandardSchema } from "../../runtime/client/typed/schema.ts";
 import { childrenOf, optionsOf } from "../../runtime/client/typed/schema-structure.ts";
 import { CommandError, EXIT } from "../cli/failure.ts";
-import { isBase64, isDate, isInteger, isJson, tagged, untagged } from "./tagged-json.ts";
+import { type JsonReading, settled } from "./exact-json.ts";
+import { hasTag, isBase64, isDate, isInteger, isJson, tagged, untagged } from "./tagged-json.ts";
 
 /** The types that a schema may turn back from their text. */
 const BARE: ReadonlySet<string> = new Set(["Date", "BigInt", "Uint8Array", "Buffer", "URL"]);
@@ -69,8 +70,13 @@ export class RecordJson {
   }
 
   /** The value for a put, which validates it. This may change `json`. */
-  valueFromJson(json: unknown): unknown {
-    const value = isJson(json) ? json : untagged(json);
+  valueFromJson(json: unknown, reading: JsonReading = { isFromJavaScript: true }): unknown {
+    const known = settled(this.#declaration.schema, json, reading);
+    return this.revived(hasTag(known) ? untagged(known) : known);
+  }
+
+  /** Turns texts into the types that the schema wants in their place. This may change `value`. */
+  revived(value: unknown): unknown {
     const { schema } = this.#declaration;
     return schema === undefined || accepts(schema, value) ? value : revived(schema, value);
   }
@@ -112,7 +118,6 @@ export function droppedField(
 
 const bytesOf = (base64: string): Uint8Array => new Uint8Array(Buffer.from(base64, "base64"));
 
-/** Turns texts into the types that the schema wants in their place. It may change `value`. */
 function revived(schema: StandardSchema, value: unknown): unknown {
   if (typeof value === "string" || typeof value === "number") return revivedLeaf(schema, value);
   if (!Array.isArray(value) && !isPlain(value)) return value;

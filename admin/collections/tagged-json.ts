@@ -74,6 +74,14 @@ export function isJson(value: unknown): boolean {
   return true;
 }
 
+/** False if `untagged` would return an equal value. */
+export function hasTag(json: unknown): boolean {
+  if (Array.isArray(json)) return json.some(hasTag);
+  if (!isPlain(json)) return false;
+  for (const name in json) if (name[0] === "$" || hasTag(json[name])) return true;
+  return false;
+}
+
 export function tagged(value: unknown, tagging: Tagging): unknown {
   if (Object.is(value, -0)) return { $number: "-0" };
   if (Array.isArray(value)) return Array.from(value, (item) => tagged(item, tagging));

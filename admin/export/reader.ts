@@ -23,16 +23,16 @@ export interface Block {
   readonly content: Buffer;
 }
 
-/** Its message names the line. */
+/** Its message names the line, and no later line is read. */
 export class LineError extends CommandError {}
 
 /** The name of standard input or output. */
 export const STANDARD_STREAM = "-";
-export const NOT_UTF8 = "the text is not UTF-8: save the file as UTF-8";
+const NOT_UTF8 = "the text is not UTF-8: save the file as UTF-8";
 const MAX_LINE_BYTES = 256 << 20;
 /** Twice the greatest `raftstore.raft-entry-max-size`, which leaves room for base64. */
 export const MAX_TEXT_BYTES: number = 64 << 20;
-const MAX_JSON_VALUES = 1 << 18;
+export const MAX_JSON_VALUES: number = 1 << 18;
 const [NEWLINE, QUOTE, COMMA, BACKSLASH, LETTER_U] = [0x0a, 0x22, 0x2c, 0x5c, 0x75];
 const [OPEN_ARRAY, OPEN_OBJECT] = [0x5b, 0x7b];
 const STREAM = { stream: true };
@@ -104,27 +104,31 @@ export async function* parsedLines<T>(
   }
 }
 
-/** Converts a file of UTF-16. Invalid UTF-8 passes, so that the error can name its line. */
-async function* inUtf8(chunks: Chunks): AsyncGenerator<Buffer> {
+/**
+ * Converts a file of `charset` or UTF-16. Invalid UTF-8 passes, so that the error can name its
+ * line.
+ */
+async function* inUtf8(chunks: Chunks, charset: string | undefined): AsyncGenerator<Buffer> {
   let decoder: TextDecoder | undefined;
   try {
     for await (const chunk of chunks) {
       if (chunk.length === 0) continue;
-      decoder ??= new TextDecoder(encodingOf(chunk), { fatal: true });
+      decoder ??= new TextDecoder(charset ?? encodingOf(chunk), { fatal: true });
       yield decoder.encoding === "utf-8" ? chunk : Buffer.from(decoder.decode(chunk, STREAM));
     }
     decoder?.decode();
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ERR_ENCODING_INVALID_ENCODED_DATA") throw error;
+    if (charset !== undefined) usage(`the file is not valid ${charset}: give another --charset`);
     usage("the file begins as UTF-16, but is cut off or has half of a surrogate pair");
   }
 }
 
 /** Whole lines. `node:readline` has no bound, and replaces invalid bytes without a word. */
-export async function* blocksOf(chunks: Chunks): AsyncGenerator<Block> {
+export async function* blocksOf(chunks: Chunks, charset?: string): AsyncGenerator<Block> {
   let pieces: Buffer[] = [];
   let [line, bytes] = [1, 0];
-  for await (let chunk of inUtf8(chunks)) {
+  for await (let chunk of inUtf8(chunks, charset)) {
     const end = chunk.lastIndexOf(NEWLINE) + 1;
     if (end > 0) {
       yield { line, content: Buffer.concat([...pieces, chunk.subarray(0, end)]) };
@@ -149,7 +153,7 @@ function* checkedLines(block: Buffer): Generator<string> {
 }
 
 /** Refuses a line that no store would accept, and that could exhaust the heap when it is parsed. */
-function checkSize(content: Buffer): void {
+export function checkSize(content: Buffer): void {
   if (content.length <= MAX_JSON_VALUES) return;
   let [textBytes, values, isInString] = [0, 0, false];
   for (let at = 0; at < content.length; at++) {

@@ -53,7 +53,14 @@ export class RepeatFinder {
 
   /** The first line that contradicts an earlier one. */
   first(): Repeat | undefined {
-    let found: Repeat | undefined;
+    return this.all().reduce<Repeat | undefined>(
+      (found, one) => (one.line < (found?.line ?? Infinity) ? one : found),
+      undefined,
+    );
+  }
+
+  /** The lines that contradict the first one with their key, in no order. */
+  *all(): Generator<Repeat> {
     for (const { records, spooled } of this.#partitions) {
       const seen = new Map<string, string>();
       for (const record of this.#recordsOf(spooled, records)) {
@@ -63,14 +70,10 @@ export class RepeatFinder {
         else if (
           record.includes(ANY_VALUE) ||
           !record.startsWith(earlier.slice(0, 2 * DIGEST_CHARACTERS))
-        ) {
-          if (lineOf(record) < (found?.line ?? Infinity))
-            found = { line: lineOf(record), earlierLine: lineOf(earlier) };
-          break;
-        }
+        )
+          yield { line: lineOf(record), earlierLine: lineOf(earlier) };
       }
     }
-    return found;
   }
 
   *#recordsOf(spooled: readonly Extent[], buffered: readonly string[]): Generator<string> {

@@ -1,5 +1,5 @@
 /** `ctl import` and `ctl export` through a collection, on an embedded database. */
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import * as assert from "uvu/assert";
@@ -7,6 +7,7 @@ import type { Collection } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
 import { type Ctl, ctlWith } from "../runtime/ctl-command.ts";
 import { scratch, using } from "./databases.ts";
+import { saved } from "./record-files.ts";
 
 const test = suite("embedded: import and export of records");
 
@@ -14,13 +15,6 @@ type Records = Collection<readonly unknown[], any, any, Record<string, readonly 
 
 const CLIENT = new URL("../../runtime/bundle/client.js", import.meta.url).href;
 const folder = scratch();
-let files = 0;
-
-function saved(content: string | Buffer, extension: string = "csv"): string {
-  const path = join(folder, `${files++}.${extension}`);
-  writeFileSync(path, content);
-  return path;
-}
 
 const MODULE = saved(
   `import { codecs, collection } from "${CLIENT}";
@@ -90,7 +84,7 @@ test("a bad file names its line and column, and creates no database", async () =
   const good = `${HEAD}\na,1,c1,1,"two\r\nlines"\n`;
   for (const [content, cause] of [
     [`${good}a,2,c2,dear,`, /line 4, column euros: "dear" is not a number/],
-    [`${good}a,2,c2,,`, /line 4, column euros: .*expected number/],
+    [`${good}a,2,c2,,`, /line 4, column euros: "" is NULL/],
     [`${good}a,1.2E+11,c2,1,`, /line 4, column id: .* is not an integer/],
     [`${good},2,c2,1,`, /line 4, column shop: .*belongs to the key/],
     [`${good}a,1,c2,1,`, /line 4, columns shop, id: line 2 has the key \["a",1\] too/],
@@ -101,7 +95,7 @@ test("a bad file names its line and column, and creates no database", async () =
     [`${good}a,2,${"c".repeat(7000)},1,`, /line 4: .*an entry may have 7000 bytes/],
     [Buffer.from(`${good}a,2,é,1,`, "latin1"), /line 4: the text is not UTF-8/],
     ["shop;id;code;euros\na;1;c;1.234", /line 2, column euros: .*separator of thousands/],
-    [`Our items\n\n${good}`, /if line 3 is the header, delete the lines above it/],
+    [`Our items\n\n${good}`, /shop is missing.*header must be the first line/],
     ["shop,id,code,euro\na,1,c,1", /no field for the column euro, but code, euros, note/],
     ["PK\x03\x04", /a workbook/],
     ['[{"shop":"a"}]', /a JSON array/],
@@ -130,12 +124,16 @@ test("another record needs --overwrite, and a taken unique value is refused befo
     await imported(`${many}a,3,c2,1,`),
     /^4 .*line 1102, column code: the record .*"a",2/,
   );
+  assert.match(await imported("a,1,c1,2,\na,3,c2,1,"), /^4 .*line 2.*\n.*line 3.*\n.*2 bad lines/);
   assert.match(await imported("a,1,c2,1,\na,2,c3,1,", " --overwrite"), /^4 .*must come first/);
   assert.is((await entriesOf(ctl.path, "items")).length, 2);
   assert.match(await imported("a,2,c3,1,\na,1,c2,1,", " --overwrite"), /^0 imported 2 records/);
   const file = join(folder, "by-code.jsonl");
   await ctl(`export ${file} --index byCode --prefix ["c2"] ${through("items")}`);
-  assert.is(readFileSync(file, "utf8"), '{"key":["a",1],"value":{"code":"c2","euros":1}}\n');
+  assert.is(
+    readFileSync(file, "utf8"),
+    '{"key":["a",1],"value":{"code":"c2","euros":1},"version":1}\n',
+  );
 });
 
 test("an export gives equal records back, with dates, bytes, big integers and expiry", async () => {

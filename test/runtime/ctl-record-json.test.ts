@@ -61,9 +61,10 @@ test("a tag names the type where the schema would take the text too", () => {
 
 test("a day that does not exist, and a time without a zone, become no date", () => {
   const json = jsonOf(z.date());
-  for (const text of ["2027-02-30", "2027-01-02T03:04:05", "1/2/2027"])
-    assert.is(json.valueFromJson(text), text);
-  assert.throws(() => json.valueFromJson({ $date: "soon" }), /no valid content of \$date/);
+  for (const text of ["2027-02-30", "1/2/2027"]) assert.is(json.valueFromJson(text), text);
+  assert.throws(() => json.valueFromJson("2027-01-02T03:04:05"), /has no time zone/);
+  assert.throws(() => json.valueFromJson({ $date: "soon" }), /"soon" is not a date/);
+  assert.throws(() => json.valueFromJson({ $date: 1 }), /no valid content of \$date/);
 });
 
 test("any value without a schema comes back equal, also one that looks like a tag", async () => {

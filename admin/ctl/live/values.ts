@@ -9,7 +9,7 @@ import {
 import { bodyOf, versionOf } from "../../../runtime/client/typed/version-header.ts";
 import { printableJson } from "../../../runtime/printable.ts";
 import { type EncodingFlags, formatBytes } from "../../cli/bytes.ts";
-import { parseWithIntegers } from "../../collections/exact-json.ts";
+import { parseLongNumbers } from "../../collections/exact-json.ts";
 
 export interface ValueFlags extends EncodingFlags {
   readonly decode?: "json" | "msgpack";
@@ -25,7 +25,9 @@ export interface ShownValue {
 }
 
 const decodeJson = (bytes: Uint8Array): unknown =>
-  parseWithIntegers(codecs.text.decode(bytes), (digits) => `"${digits}"`);
+  parseLongNumbers(codecs.text.decode(bytes), (text) =>
+    /^-?\d+$/.test(text) ? text : Number(text),
+  );
 
 const FORMATS: Readonly<Record<"json" | "msgpack", Format>> = {
   json: { ...JSON_FORMAT, decode: decodeJson },

@@ -1,6 +1,16 @@
 /** Converts the text of a CSV cell to a type. It refuses a text that could have two meanings. */
 import { parseRecordJson } from "../../collections/exact-json.ts";
-import { isBase64, isDate } from "../../collections/tagged-json.ts";
+import {
+  BadValue,
+  exactNumber,
+  exactTime,
+  INTEGER,
+  type Reading,
+  TOO_LONG,
+} from "../../collections/exact-values.ts";
+import { isBase64 } from "../../collections/tagged-json.ts";
+import { checkSize, MAX_JSON_VALUES } from "../reader.ts";
+import { optionText } from "./bad-lines.ts";
 
 export type CellType =
   | "string"
@@ -13,12 +23,13 @@ export type CellType =
   | "bytes"
   | "json";
 
-/** Throws an `Error` that says what the text should be. */
-export type Convert = (text: string) => unknown;
+/** Throws a `BadValue`. `name` is that of the column. */
+export type Convert = (text: string, reading: Reading, name: string) => unknown;
 
-const NUMBER = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?$/;
-/** No exponent: a spreadsheet saves a long integer with one, and without its last digits. */
-const INTEGER = /^([+-]?\d+)(?:\.0*)?$/;
+const NUMBER = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?$/;
+const INFINITY = /^[+-]?inf(inity)?$/i;
+/** PostgreSQL's `bytea`. */
+const HEX_BYTES = /^\\x[\da-f]*$/;
 /** Where cells are separated by semicolons, such a point may well group thousands. */
 const MAY_GROUP = /^[+-]?[1-9]\d{0,2}\.\d{3}$/;
 const BOOLEANS: ReadonlyMap<string, boolean> = new Map([
@@ -28,23 +39,30 @@ const BOOLEANS: ReadonlyMap<string, boolean> = new Map([
 
 export const CELL_TYPES: Readonly<Record<CellType, Convert>> = {
   string: (text) => text,
-  number: (text) => numberOf(text.trim()),
+  number: (text, reading, name) => numberOf(text.trim(), reading, name),
   /** As `3,5`. */
-  "decimal-comma": (text) =>
+  "decimal-comma": (text, reading, name) =>
     text.includes(".")
       ? wrong("is no number with a decimal comma: save it without separators of thousands")
-      : numberOf(text.trim().replace(",", ".")),
+      : numberOf(text.trim().replace(",", "."), reading, name),
   integer: (text) => safe(Number(digitsOf(text))),
   bigint: (text) => BigInt(digitsOf(text)),
   boolean: (text) => BOOLEANS.get(text.trim().toLowerCase()) ?? wrong("is neither true nor false"),
-  date: (text) => dateOf(text.trim()),
-  bytes: (text) =>
-    isBase64(text) ? new Uint8Array(Buffer.from(text, "base64")) : wrong("is not base64"),
-  json: (text) => {
+  date: (text, reading) => exactTime(text.trim(), reading),
+  bytes(text) {
+    if (isBase64(text)) return new Uint8Array(Buffer.from(text, "base64"));
+    return HEX_BYTES.test(text) && text.length % 2 === 0
+      ? new Uint8Array(Buffer.from(text.slice(2), "hex"))
+      : wrong("is neither base64 nor hexadecimal as in \\x00ff");
+  },
+  json(text) {
     try {
+      if (text.length > MAX_JSON_VALUES) checkSize(Buffer.from(text));
       return parseRecordJson(text);
-    } catch {
-      return wrong("is not JSON");
+    } catch (error) {
+      return error instanceof SyntaxError
+        ? wrong("is not JSON: export an array with to_json")
+        : wrong(`is too large: a cell may have ${MAX_JSON_VALUES} JSON values`);
     }
   },
 };
@@ -52,33 +70,27 @@ export const CELL_TYPES: Readonly<Record<CellType, Convert>> = {
 /** For numbers in a file with semicolons, unless the user has named their type. */
 export const withoutGroups =
   (convert: Convert): Convert =>
-  (text) =>
+  (text, reading, name) =>
     MAY_GROUP.test(text.trim())
       ? wrong(
-          "may have a decimal point or a separator of thousands: if it is a point, add --types COLUMN=number, and otherwise save it without separators",
+          `may have a decimal point or a separator of thousands: if it is a point, add ${optionText("--types", `${name}=number`)}, and otherwise save it without separators`,
         )
-      : convert(text);
+      : convert(text, reading, name);
 
-function numberOf(text: string): number {
-  const number = Number(text);
-  if (NUMBER.test(text) && Number.isFinite(number))
-    return Number.isSafeInteger(number) || !INTEGER.test(text) || isExact(number, text)
-      ? number
-      : safe(number);
+function numberOf(text: string, reading: Reading, name: string): number {
+  if (NUMBER.test(text)) return exactNumber(text, reading);
+  if (INFINITY.test(text)) return text.startsWith("-") ? -Infinity : Infinity;
+  const option = optionText("--types", `${name}=decimal-comma`);
   const advice = /^[+-]?\d+,\d+$/.test(text)
-    ? ": for a decimal comma, add --types COLUMN=decimal-comma, and otherwise save it without separators of thousands"
+    ? `: for a decimal comma, add ${option}, and otherwise save it without separators of thousands`
     : /\d/.test(text)
       ? " such as -1234.5: save it without units and separators of thousands"
       : "";
   return wrong(`is not a number${advice}`);
 }
 
-const isExact = (number: number, text: string): boolean => String(number) === text;
-
 const safe = (number: number): number =>
-  Number.isSafeInteger(number)
-    ? number + 0
-    : wrong("has more digits than a number holds: use a bigint or a string");
+  Number.isSafeInteger(number) ? number + 0 : wrong(`${TOO_LONG}: use a bigint or a string`);
 
 const digitsOf = (text: string): string =>
   INTEGER.exec(text.trim())?.[1] ??
@@ -86,15 +98,6 @@ const digitsOf = (text: string): string =>
     `is not an integer${/\d/.test(text) ? ": save all its digits, without units and separators" : ""}`,
   );
 
-/** PostgreSQL writes a zone of whole hours as `+02`. */
-function dateOf(text: string): Date {
-  const whole = /:\d\d(\.\d+)?[+-]\d\d$/.test(text) ? `${text}:00` : text;
-  if (isDate(whole)) return new Date(whole);
-  if (isDate(`${text}Z`))
-    return wrong("has no time zone: add Z for UTC, or an offset such as +02:00");
-  return wrong("is not a date such as 2027-01-31 or 2027-01-31T14:30:00.000Z");
-}
-
 function wrong(problem: string): never {
-  throw new Error(problem);
+  throw new BadValue(problem);
 }

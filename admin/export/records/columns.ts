@@ -1,92 +1,90 @@
 /** Makes the key and the value of a record from a CSV row, as its header and the schema demand. */
 import type { KeyTypes } from "../../../runtime/client/collections/types.ts";
 import { define } from "../../../runtime/client/typed/fields.ts";
-import type { LoadedCollection } from "../../collections/load.ts";
+import { BadValue } from "../../collections/exact-values.ts";
 import { usage } from "../../ctl/live/input.ts";
+import { brief, columnsText, listed, optionText, problemText, renameOrSkip } from "./bad-lines.ts";
 import { CELL_TYPES, type CellType, type Convert, withoutGroups } from "./cells.ts";
-import type { CsvRow, Dialect } from "./csv.ts";
-import type { SchemaFields } from "./fields.ts";
-
-/** The types that `--types` gives to columns. `*` stands for those whose type is unknown. */
-export type GivenTypes = ReadonlyMap<string, CellType | "skip">;
-
-export interface Mapping {
-  readonly loaded: LoadedCollection;
-  readonly fields: SchemaFields;
-  readonly keyFields: readonly string[] | undefined;
-  readonly types: GivenTypes;
-}
-
-export interface Row {
-  readonly key: readonly unknown[];
-  readonly value: unknown;
-  readonly expiresAtMs: number;
-}
+import { CHOOSE_QUOTING, type CsvRow, type Dialect } from "./csv.ts";
+import { type Header, headerOf } from "./header.ts";
+import { HAS_VALUE, Nulls } from "./nulls.ts";
+import { type Mapping, namesIn, type Row, TYPE_NAMES } from "./options.ts";
 
 interface Column {
   readonly name: string;
   readonly at: number;
   readonly convert: Convert;
-}
-
-interface ValueColumn extends Column {
-  /** What an empty cell becomes. Undefined leaves the field out. */
-  readonly empty: undefined | null | "";
+  readonly nulls: Nulls;
   /** Whether its result is JSON, of which the schema may make other types. */
   readonly isJson: boolean;
 }
 
-const TYPE_NAMES = [...Object.keys(CELL_TYPES), "skip"];
-const MAX_LISTED_COLUMNS = 30;
-
-export function parseTypes(text: string | undefined): GivenTypes {
-  const pairs = (text?.split(",") ?? []).map((item) => {
-    const [, name, type = ""] = /^(.*)[=:](.*)$/s.exec(item)?.map((part) => part.trim()) ?? [];
-    if (name === undefined || !TYPE_NAMES.includes(type))
-      usage(
-        `--types needs COLUMN=TYPE, not ${JSON.stringify(item)}; the types are ${TYPE_NAMES.join(", ")}`,
-      );
-    return [name, type as CellType | "skip"] as const;
-  });
-  return new Map(pairs);
-}
+/** Those that PostgreSQL writes. */
+const ESCAPES: Readonly<Record<string, string>> = {
+  b: "\b",
+  f: "\f",
+  n: "\n",
+  r: "\r",
+  t: "\t",
+  v: "\v",
+  "\\": "\\",
+};
 
 export class Columns {
   /** Whether the values may have parts that the schema has not seen in the header. */
   readonly hasJson: boolean;
   readonly #mapping: Mapping;
   readonly #dialect: Dialect;
-  readonly #names: readonly string[];
+  /** The names in the file, for messages. */
+  readonly #given: readonly string[];
+  /** Whether the first row has every cell in quotation marks. */
+  readonly #quotesNames: boolean;
+  readonly #header: Header;
   readonly #key: readonly Column[];
-  readonly #value: readonly ValueColumn[];
-  /** The header's columns without a name, which must stay empty. */
+  readonly #value: readonly Column[];
+  /** The columns without a name that must stay empty, because a field may want them. */
   readonly #unnamed: readonly number[];
   /** The cells that a row must have. */
   readonly #width: number;
 
-  /** `following` are the next rows, for the message about a title above the header. */
-  constructor(mapping: Mapping, dialect: Dialect, header: CsvRow, following: readonly CsvRow[]) {
-    const names = header.cells.map((cell) => cell.trim());
-    [this.#mapping, this.#dialect, this.#names] = [mapping, dialect, names];
-    const keyFields = checkHeader(mapping, { ...header, cells: names }, following);
-    this.#unnamed = [...names.keys()].filter((at) => names[at] === "");
+  /** `first` is the header, unless `--columns` names the columns. */
+  constructor(mapping: Mapping, dialect: Dialect, first: CsvRow) {
+    const { fields, flags, loaded } = mapping;
+    [this.#mapping, this.#dialect] = [mapping, dialect];
+    const where = flags.columns === undefined ? `line ${first.line}` : "--columns";
+    this.#quotesNames = first.quoted?.every(Boolean) === true;
+    const cells = first.cells.map((cell) => cell.trim());
+    this.#given =
+      flags.columns === undefined
+        ? cells.map((cell) => this.#name(cell, where))
+        : namesIn(flags.columns);
+    if (
+      flags.columns !== undefined &&
+      this.#given.join().toLowerCase() === cells.join().toLowerCase()
+    )
+      usage(`line ${first.line} is a header: leave out --columns`);
+    const { names, keyFields, types } = (this.#header = headerOf(mapping, this.#given, where));
+    const present = new Set(names);
+    const isComplete = fields.isOneObject && fields.names().every((name) => present.has(name));
+    const isSkipped = isComplete || types.get("") === "skip" || types.get("*") === "skip";
+    // pandas and R write the numbers of the rows before the named columns.
+    const start = names.findIndex((name) => name !== "");
+    this.#unnamed = isSkipped
+      ? []
+      : [...names.keys()].filter((at) => at > start && names[at] === "");
     this.#width = names.findLastIndex((name) => name !== "") + 1;
-    this.#key = keyFields.map((name, i) => this.#keyColumn(name, mapping.loaded.keyTypes[i]!));
-    const isInValue = (name: string): boolean =>
-      name !== "" &&
-      mapping.types.get(name) !== "skip" &&
-      (!keyFields.includes(name) || mapping.fields.has(name));
-    this.#value = this.#valueColumns(names.filter(isInValue), header.line);
+    this.#key = keyFields.map((name, i) => this.#keyColumn(name, loaded.keyTypes[i]!));
+    this.#value = this.#valueColumns(where);
     this.hasJson = this.#value.some(({ isJson }) => isJson);
   }
 
-  rowOf({ line, cells }: CsvRow): Row {
-    if (cells.length !== this.#width || this.#unnamed.length > 0) this.#checkWidth(line, cells);
-    const key = this.#key.map((column) => converted(column, cells[column.at]!, line));
+  rowOf(row: CsvRow): Row {
+    if (row.cells.length !== this.#width || this.#unnamed.length > 0) this.#checkWidth(row);
+    if (row.hasLineBreak && this.#mapping.flags.quoting === undefined) this.#checkLines(row);
+    const key = this.#key.map((column) => this.#cell(column, row));
     const value: Record<string, unknown> = {};
     for (const column of this.#value) {
-      const text = cells[column.at]!;
-      const field = text === "" ? column.empty : converted(column, text, line);
+      const field = this.#cell(column, row);
       if (field === undefined) continue;
       if (column.name === "__proto__") define(value, column.name, field);
       else value[column.name] = field;
@@ -94,56 +92,151 @@ export class Columns {
     return { key, value, expiresAtMs: 0 };
   }
 
-  #checkWidth(line: number, cells: readonly string[]): void {
-    const stray = cells.findIndex((cell, at) => !this.#names[at] && cell.trim() !== "");
-    if (stray < 0 && cells.length >= this.#width) return;
-    if (stray >= 0 && stray < this.#names.length)
-      usage(`line ${line}: column ${stray + 1} has a cell, but no name in the header`);
-    const advice =
-      stray < 0
-        ? "delete a title, note or sum that is no record"
-        : `put a cell that contains ${JSON.stringify(this.#dialect.delimiter)} in quotation marks`;
-    usage(`line ${line} has ${cells.length} cells, and the header ${this.#width}: ${advice}`);
+  /** What the file calls the column of a field. */
+  givenName(field: string): string {
+    return this.#given[this.#header.names.indexOf(field)] || field;
   }
 
+  #cell({ name, at, convert, nulls }: Column, { line, cells, quoted }: CsvRow): unknown {
+    const text = cells[at]!;
+    const quotesAll = text === "" && this.#quotesNames && quoted?.every(Boolean) === true;
+    let advice = false;
+    try {
+      if (this.#dialect.quoting === "unknown") checkUnquoted(text, this.#mapping.flags.null);
+      const meaning = nulls.meaningOf(text, quoted?.[at] === true, quotesAll);
+      if (meaning !== HAS_VALUE) return meaning;
+      advice = true;
+      return convert(
+        this.#dialect.quoting === "backslash" ? unescaped(text) : text,
+        this.#mapping.flags,
+        this.#given[at] || name,
+      );
+    } catch (error) {
+      if (!(error instanceof BadValue)) throw error;
+      return usage(
+        `line ${line}, column ${brief(this.#given[at] || name)}: ${problemText(text, error)}${advice ? nulls.adviceFor(text) : ""}`,
+      );
+    }
+  }
+
+  #name(cell: string, where: string): string {
+    if (this.#dialect.quoting === "unknown" && cell.startsWith('"'))
+      usage(`${where}: the header has quotation marks: ${CHOOSE_QUOTING}`);
+    return cell;
+  }
+
+  #checkWidth({ line, cells }: CsvRow): void {
+    const { names } = this.#header;
+    const { delimiter, quoting } = this.#dialect;
+    const isFilled = (at: number): boolean => (cells[at]?.trim() ?? "") !== "";
+    const isLong = cells.findLastIndex((_, at) => isFilled(at)) >= names.length;
+    if (!isLong && cells.length >= this.#width) {
+      const stray = this.#unnamed.find(isFilled);
+      if (stray === undefined) return;
+      usage(
+        `line ${line}: column ${stray + 1} has a cell, but no name in the header: name it with ${optionText("--rename", "=FIELD")}, or leave it out with ${optionText("--types", "=skip")}`,
+      );
+    }
+    let advice = isLong
+      ? `put a cell that contains ${JSON.stringify(delimiter)} in quotation marks`
+      : "delete a title, note or sum that is no record";
+    if (quoting !== "csv")
+      advice =
+        quoting === "unknown"
+          ? CHOOSE_QUOTING
+          : "a cell may have a delimiter or a line break, which needs a file with quotation marks and --quoting csv";
+    const hasHeader = this.#mapping.flags.columns === undefined;
+    if (!hasHeader && cells.length === 1) advice = "name the file's delimiter with --delimiter";
+    usage(
+      `line ${line} has ${cells.length} cells, and ${hasHeader ? "the header" : "--columns"} ${this.#width}: ${advice}`,
+    );
+  }
+
+  /** In a file without quoting, two quotation marks of different rows would join those rows. */
+  #checkLines({ line, cells }: CsvRow): void {
+    const { delimiter } = this.#dialect;
+    for (const [text] of cells.join(delimiter).matchAll(/^.*$/gm)) {
+      if (text === "") continue;
+      const parts = text.split(delimiter, cells.length + 1);
+      if (parts.length !== cells.length) return;
+      try {
+        for (const { at, convert, name } of this.#key)
+          convert(parts[at]!, this.#mapping.flags, name);
+      } catch {
+        return;
+      }
+    }
+    usage(
+      `line ${line}: the lines of a cell in quotation marks look like whole rows: add --quoting csv if they are one cell, or else --quoting none`,
+    );
+  }
+
+  #keyType(name: string, keyType: KeyTypes[number]): CellType {
+    if (keyType !== "float") return keyType;
+    return this.#header.types.get(name) === "decimal-comma" ? "decimal-comma" : "number";
+  }
+
+  /** An empty key is more often a sum or a note than a record, so it needs a marker of NULL. */
   #keyColumn(name: string, keyType: KeyTypes[number]): Column {
-    const isComma = keyType === "float" && this.#mapping.types.get(name) === "decimal-comma";
-    const type = isComma ? "decimal-comma" : keyType === "float" ? "number" : keyType;
+    const { flags } = this.#mapping;
+    const type = this.#keyType(name, keyType);
     const convert = this.#converter(name, type);
+    const allowsEmpty = flags.null !== undefined || flags.quoting === "backslash";
+    const remedy = `fill it, or delete a row that is no record${type === "string" ? `, or for an empty text add ${optionText("--null", "\\N")}` : ""}`;
     return {
       name,
-      at: this.#names.indexOf(name),
-      convert: (text) => (text === "" ? noKey() : convert(text)),
+      at: this.#header.names.indexOf(name),
+      convert(text, ...rest) {
+        if (text === "" && !allowsEmpty)
+          throw new BadValue("is empty, but belongs to the key", remedy);
+        return convert(text, ...rest);
+      },
+      nulls: new Nulls({ ofNull: "refused", isOptional: false }, true, this.#dialect, flags),
+      isJson: false,
     };
   }
 
-  #valueColumns(names: readonly string[], line: number): ValueColumn[] {
-    const { fields, types } = this.#mapping;
+  #valueColumns(where: string): Column[] {
+    const { fields, flags, loaded } = this.#mapping;
+    const { names, keyFields, types } = this.#header;
     const other = types.get("*");
-    const unknown = names.filter((name) => fields.lacks(name));
+    const wanted = [...names.entries()].filter(
+      ([, name]) =>
+        name !== "" &&
+        types.get(name) !== "skip" &&
+        (!keyFields.includes(name) || fields.keepsKey(name)),
+    );
+    const unknown = wanted.map(([, name]) => name).filter((name) => fields.lacks(name));
     if (unknown.length > 0 && other !== "skip") {
       usage(
-        `line ${line}: the schema has no field for the ${columnsText(unknown)}, but ${listed(fields.names())}: rename a column, or leave it out with --types ${unknown[0]}=skip`,
+        `${where}: the schema has no field for the ${columnsText(unknown)}, but ${listed(fields.names())}: ${renameOrSkip(unknown[0]!)}`,
       );
     }
-    const typed = names.map((name) => ({
-      name,
-      type: types.get(name) ?? fields.typeOf(name) ?? other,
-    }));
+    const typed = wanted.map(([at, name]) => {
+      const keyType = loaded.keyTypes[keyFields.indexOf(name)];
+      const ofKey =
+        keyType === undefined || fields.has(name) ? undefined : this.#keyType(name, keyType);
+      return { name, at, type: types.get(name) ?? fields.typeOf(name) ?? ofKey ?? other };
+    });
     const untyped = typed.filter(({ type }) => type === undefined).map(({ name }) => name);
     if (untyped.length > 0) {
       usage(
-        `no JSON Schema decides the type of the ${columnsText(untyped)}: add --types ${untyped[0]}=TYPE,... (${TYPE_NAMES.join(", ")}; the name * stands for the remaining columns)`,
+        `no JSON Schema decides the type of the ${columnsText(untyped)}: add ${optionText("--types", `${untyped[0]}=TYPE`)},... (${TYPE_NAMES.join(", ")}; the name * stands for the remaining columns)`,
       );
     }
-    return typed.flatMap(({ name, type }) =>
+    return typed.flatMap(({ name, at, type }) =>
       type === "skip" || type === undefined
         ? []
         : {
             name,
-            at: this.#names.indexOf(name),
+            at,
             convert: this.#converter(name, type === "by-schema" ? "string" : type),
-            empty: fields.emptyOf(name, type === "string"),
+            nulls: new Nulls(
+              fields.absenceOf(name),
+              type === "string" || type === "bytes",
+              this.#dialect,
+              flags,
+            ),
             isJson: type === "json" || type === "by-schema",
           },
     );
@@ -151,59 +244,23 @@ export class Columns {
 
   #converter(name: string, type: CellType): Convert {
     const isNumeric = type === "number" || type === "integer" || type === "bigint";
-    const mayGroup = isNumeric && this.#dialect.delimiter === ";" && !this.#mapping.types.has(name);
+    const mayGroup = isNumeric && this.#dialect.delimiter === ";" && !this.#header.types.has(name);
     return mayGroup ? withoutGroups(CELL_TYPES[type]) : CELL_TYPES[type];
   }
 }
 
-/** Returns the key's fields. */
-function checkHeader(
-  { loaded, keyFields, types }: Mapping,
-  { line, cells: names }: CsvRow,
-  following: readonly CsvRow[],
-): readonly string[] {
-  const has = `line ${line} has the ${columnsText(names.filter((name) => name !== ""))}`;
-  if (keyFields === undefined)
-    usage(
-      `CSV needs --key-fields with the columns of the key [${loaded.keyTypes.join(", ")}]; ${has}`,
+/** Refuses a cell whose meaning depends on the quoting, which the user has not stated. */
+function checkUnquoted(text: string, nullMarker: string | undefined): void {
+  if (text.startsWith('"')) throw new BadValue("begins with a quotation mark", CHOOSE_QUOTING);
+  if (text.includes("\\") && text !== nullMarker)
+    throw new BadValue("has a backslash", CHOOSE_QUOTING);
+}
+
+const unescaped = (text: string): string =>
+  text.replaceAll(/\\(.?)/gs, (_, letter: string) => {
+    if (Object.hasOwn(ESCAPES, letter)) return ESCAPES[letter]!;
+    throw new BadValue(
+      "has a backslash that begins no escape",
+      "if it is an ordinary character, use --quoting none",
     );
-  const missing = keyFields.find((name) => !names.includes(name));
-  if (missing !== undefined) {
-    const header = following.find(({ cells }) =>
-      keyFields.every((name) => cells.join().includes(name)),
-    );
-    const advice = header
-      ? `if line ${header.line} is the header, delete the lines above it`
-      : "the first line must name the columns";
-    usage(`the key's column ${missing} is missing: ${has}; ${advice}`);
-  }
-  const twice = names.find(
-    (name, at) => name !== "" && names.indexOf(name) < at && types.get(name) !== "skip",
-  );
-  if (twice !== undefined) usage(`line ${line}: two columns have the name ${twice}`);
-  const stray = [...types.keys()].find((name) => name !== "*" && !names.includes(name));
-  if (stray !== undefined) usage(`--types names the column ${stray}, but ${has}`);
-  return keyFields;
-}
-
-function converted({ name, convert }: Column, text: string, line: number): unknown {
-  try {
-    return convert(text);
-  } catch (error) {
-    const problem = (error as Error).message.replace("COLUMN", () => name);
-    return usage(`line ${line}, column ${name}: ${JSON.stringify(text.slice(0, 60))} ${problem}`);
-  }
-}
-
-function noKey(): never {
-  throw new Error("is empty, but belongs to the key: fill it, or delete a row that is no record");
-}
-
-const listed = (names: readonly string[]): string =>
-  names
-    .slice(0, MAX_LISTED_COLUMNS)
-    .map((name) => name.slice(0, 60))
-    .join(", ") + (names.length > MAX_LISTED_COLUMNS ? ", ..." : "");
-
-export const columnsText = (names: readonly string[], noun: string = "column"): string =>
-  `${noun}${names.length === 1 ? "" : "s"} ${listed(names)}`;
+  });

@@ -8,6 +8,7 @@ import { readDefinitions, type Target } from "../../../runtime/backup/collection
 import { CommandError, EXIT } from "../../cli/failure.ts";
 import type { Extremes } from "../extremes.ts";
 import type { NumberedPair } from "../reader.ts";
+import type { BadLines } from "./bad-lines.ts";
 import { claimsOf, keyTextOf, type RecordFile, takenError } from "./duplicates.ts";
 
 export interface Job extends RecordFile, Target {
@@ -34,7 +35,13 @@ const MAX_RELEASED_VALUES = 1 << 20;
 
 /** The second pass. Throws what would stop the writes, and adds those to `extremes`. */
 export async function checkTarget(job: Job, extremes: Extremes): Promise<Checked> {
-  const { client, options, loaded, input } = job;
+  const {
+    client,
+    options,
+    loaded,
+    input,
+    source: { bad },
+  } = job;
   const { records } = loaded.declaration.layout;
   const isEmpty =
     (await firstKey(await client.snapshot(undefined, options), records, options)) === undefined;
@@ -51,7 +58,7 @@ export async function checkTarget(job: Job, extremes: Extremes): Promise<Checked
     }
     // A snapshot of its own, because the whole pass may outlast the life time of old versions.
     const snapshot = await client.snapshot(undefined, options);
-    const changes = await changesIn(job, snapshot, batch);
+    const changes = await changesIn(job, snapshot, batch, bad);
     if (changes.length < batch.length || changes.some(({ old }) => old))
       overlapping.add(batch[0]!.line);
     extremes.add(changes.map(({ pair }) => pair));
@@ -75,21 +82,25 @@ export async function checkTarget(job: Job, extremes: Extremes): Promise<Checked
         const advice = job.overwrite
           ? " (if the file changes that record, its line must come first)"
           : "";
-        throw takenError(job, pair, claim, `the record ${keyText(owner)}`, advice);
+        bad.add(pair.line, () =>
+          takenError(job, pair, claim, `the record ${keyText(owner)}`, advice),
+        );
       }
       if (old === undefined || released.size >= MAX_RELEASED_VALUES) continue;
       for (const { entry } of claimsOf(loaded, old))
         if (!claims[i]!.some((kept) => kept.entry === entry)) released.add(entry);
     }
   }
+  bad.refuse();
   return { overlapping, needsOrder };
 }
 
-/** Leaves out equal records. Refuses a different one, unless it may be overwritten. */
+/** Leaves out equal records. One that it may not overwrite goes to `bad`, or else is an error. */
 export async function changesIn(
   job: Job,
   reader: Reader,
   batch: readonly NumberedPair[],
+  bad?: BadLines,
 ): Promise<Change[]> {
   const { loaded, source, overwrite } = job;
   const present = await getPairs(
@@ -103,8 +114,14 @@ export async function changesIn(
     if (!job.isLive(pair)) return overwrite ? { type: "delete", pair, old } : [];
     if (isEqual(job, pair, old)) return [];
     if (overwrite) return { type: "put", pair, old };
-    const text = `${source.place(pair.line)}: key ${keyTextOf(loaded, pair.key)} exists with another record (--overwrite replaces it)`;
-    throw new CommandError(EXIT.refused, text);
+    const error = (): CommandError =>
+      new CommandError(
+        EXIT.refused,
+        `${source.place(pair.line)}: key ${keyTextOf(loaded, pair.key)} exists with another record (--overwrite replaces it)`,
+      );
+    if (bad === undefined) throw error();
+    bad.add(pair.line, error);
+    return [];
   });
 }
 

@@ -25,41 +25,59 @@ export interface Claim {
 
 /** The first pass. It also refuses a record for which the function of an index fails. */
 export async function checkFile(file: RecordFile, spool: Spool): Promise<void> {
-  const { loaded, source, input } = file;
-  const { codec, indexes } = loaded.declaration.layout;
+  const {
+    input,
+    source: { bad },
+  } = file;
   const repeats = new RepeatFinder(spool);
-  const all = [...indexes.values()];
-  for await (const batch of input.read()) {
-    for (const pair of batch) {
-      const { key, line } = pair;
-      repeats.addOnce(key, line);
-      try {
-        const value = all.length === 0 ? undefined : codec.decode(key, pair.value);
-        for (const index of all) {
-          const entries = index.entriesOf(key, value);
-          if (index.isUnique) for (const entry of entries) repeats.addOnce(entry, line);
-        }
-      } catch (error) {
-        throw new CommandError(
-          EXIT.usage,
-          `${source.place(line, [])}: ${(error as Error).message}`,
-        );
-      }
-    }
+  try {
+    for await (const batch of input.read())
+      for (const pair of batch) addClaims(file, pair, repeats);
+  } catch (error) {
+    bad.print();
+    throw error;
   }
-  const repeat = repeats.first();
-  if (repeat === undefined) return;
-  const pairs: NumberedPair[] = [];
-  for await (const batch of input.again("checking"))
-    pairs.push(...batch.filter(({ line }) => line === repeat.line || line === repeat.earlierLine));
-  const [earlier, later] = pairs as [NumberedPair, NumberedPair];
+  const pairs = new Map<number, NumberedPair | undefined>();
+  for (const { line, earlierLine } of repeats.all())
+    if (bad.add(line, () => repeatError(file, pairs.get(earlierLine)!, pairs.get(line)!)))
+      pairs.set(line, undefined).set(earlierLine, undefined);
+  if (pairs.size > 0) {
+    for await (const batch of input.again("checking"))
+      for (const pair of batch) if (pairs.has(pair.line)) pairs.set(pair.line, pair);
+  }
+  bad.refuse();
+}
+
+function addClaims(
+  { loaded, source }: RecordFile,
+  { key, value: bytes, line }: NumberedPair,
+  repeats: RepeatFinder,
+): void {
+  const { codec, indexes } = loaded.declaration.layout;
+  repeats.addOnce(key, line);
+  try {
+    const value = indexes.size === 0 ? undefined : codec.decode(key, bytes);
+    for (const index of indexes.values()) {
+      const entries = index.entriesOf(key, value);
+      if (index.isUnique) for (const entry of entries) repeats.addOnce(entry, line);
+    }
+  } catch (error) {
+    source.bad.add(
+      line,
+      () => new CommandError(EXIT.usage, `line ${line}: ${(error as Error).message}`),
+    );
+  }
+}
+
+function repeatError(file: RecordFile, earlier: NumberedPair, later: NumberedPair): CommandError {
+  const { loaded, source } = file;
   if (earlier.key === later.key) {
     const text = `${source.place(later.line)}: line ${earlier.line} has the key ${keyTextOf(loaded, later.key)} too`;
-    throw new CommandError(EXIT.refused, text);
+    return new CommandError(EXIT.refused, text);
   }
   const taken = new Set(claimsOf(loaded, earlier).map(({ entry }) => entry));
   const claim = claimsOf(loaded, later).find(({ entry }) => taken.has(entry))!;
-  throw takenError(file, later, claim, `line ${earlier.line}`);
+  return takenError(file, later, claim, `line ${earlier.line}`);
 }
 
 export function claimsOf(

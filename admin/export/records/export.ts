@@ -13,6 +13,7 @@ import { withDataSet } from "../data-set.ts";
 import { writeLines } from "../output.ts";
 import { STANDARD_STREAM } from "../reader.ts";
 import { jsonText } from "../record.ts";
+import { tagsOf } from "./versions.ts";
 
 const PAGE_RECORDS = 1024;
 
@@ -20,6 +21,7 @@ export async function exportRecords(path: string, flags: ExportFlags & Through):
   checkOutput(path, flags);
   const loaded = await loadCollection(flags.collection);
   const { json, declaration } = loaded;
+  const { version } = declaration.layout.codec;
   const order = orderOf(loaded, flags.index);
   if (flags.index !== undefined && declaration.layout.indexes.get(flags.index)!.kind === "ofEach")
     usage(`index ${flags.index} may list a record several times, which an import would refuse`);
@@ -34,8 +36,11 @@ export async function exportRecords(path: string, flags: ExportFlags & Through):
       count = await writeLines(path, {
         noun: "record",
         pages: inPages(records.scan(snapshot, { ...range, pageSize: PAGE_RECORDS })),
-        lineOf: ({ key, value, expiresAtMs }) =>
-          jsonText({ key: json.keyToJson(key), value: json.valueToJson(value), expiresAtMs }),
+        lineOf({ key, value, expiresAtMs }) {
+          const plain = json.valueToJson(value);
+          const tags = tagsOf(value, plain);
+          return jsonText({ key: json.keyToJson(key), value: plain, version, tags, expiresAtMs });
+        },
         count: (signal) => records.count(snapshot, { ...range, signal }),
       });
     });

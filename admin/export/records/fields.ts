@@ -1,5 +1,5 @@
 /** What a collection's schema says about the top-level fields of its values. */
-import { isSame } from "../../../runtime/client/typed/fields.ts";
+import { fieldAt, isSame } from "../../../runtime/client/typed/fields.ts";
 import {
   accepts,
   gives,
@@ -11,6 +11,13 @@ import { childrenOf, optionsOf } from "../../../runtime/client/typed/schema-stru
 import type { LoadedCollection } from "../../collections/load.ts";
 import { type Fields, isFields } from "../record.ts";
 import type { CellType } from "./cells.ts";
+
+/** How a field can have no value. */
+export interface Absence {
+  /** What the field makes of NULL. `default` is a value that it would put in NULL's place. */
+  readonly ofNull: "null" | "absent" | "default" | "refused" | "unknown";
+  readonly isOptional: boolean;
+}
 
 /** JSON Schema has no name for these types, so a field's own schema is asked with a sample. */
 const SAMPLES: readonly (readonly [CellType, () => unknown])[] = [
@@ -85,20 +92,31 @@ export class SchemaFields {
     return SAMPLES.find(([, sample]) => gives(schema, sample(), sample()))?.[0] ?? "by-schema";
   }
 
-  /** What an empty cell stands for: no field, else null, else an empty text if `isText`. */
-  emptyOf(name: string, isText: boolean): undefined | null | "" {
+  /** Whether a field of the key stays in the value: the schema names it, or takes any field. */
+  keepsKey(name: string): boolean {
+    if (this.#schema === undefined || this.has(name)) return true;
+    const isAny = (node: unknown): boolean =>
+      node === true || (isFields(node) && Object.keys(node).every((one) => one === "$schema"));
+    return this.#branches(this.#root).some(
+      (one) => isAny(one) || isAny(one["additionalProperties"]),
+    );
+  }
+
+  absenceOf(name: string): Absence {
     const schemas = this.#schemasOf(name);
-    // A schema that coerces takes anything for a text or a number, so it must keep what it gets.
-    const keeps = (value: null | undefined): boolean =>
-      schemas.some((one) => accepts(one, value) && validated(one, value) === value);
+    if (schemas.length === 0) return { ofNull: "unknown", isOptional: true };
+    const objects = this.#branches(this.#root);
     const isOptional =
       this.#root === undefined
         ? schemas.some((one) => accepts(one, undefined))
-        : !this.#branches(this.#root).every(({ required }) =>
-            (required as string[] | undefined)?.includes(name),
-          );
-    if (isOptional && this.has(name)) return undefined;
-    return keeps(null) ? null : isText ? "" : undefined;
+        : !objects.every(({ required }) => (required as string[] | undefined)?.includes(name));
+    // A schema that coerces takes anything for a text or a number, so it must keep what it gets.
+    if (schemas.some((one) => gives(one, null, null))) return { ofNull: "null", isOptional };
+    if (!isOptional) return { ofNull: "refused", isOptional };
+    const hasDefault =
+      schemas.some((one) => accepts(one, undefined) && !gives(one, undefined, undefined)) ||
+      objects.some(({ properties }) => fieldAt(properties, [name, "default"]) !== undefined);
+    return { ofNull: hasDefault ? "default" : "absent", isOptional };
   }
 
   /** Whether the schema fills a missing field with a new value each time, such as an id. */

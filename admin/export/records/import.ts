@@ -21,7 +21,8 @@ import type { NumberedPair } from "../reader.ts";
 import { Spool } from "../spool.ts";
 import { type Change, changesIn, type Checked, checkTarget, type Job } from "./comparison.ts";
 import { checkFile } from "./duplicates.ts";
-import { Source, type SourceFlags } from "./source.ts";
+import type { SourceFlags } from "./options.ts";
+import { Source } from "./source.ts";
 
 interface Counts {
   records: number;

@@ -1,9 +1,10 @@
 /** Reads a user's CSV or JSON Lines, and encodes each record as the collection would store it. */
+import { isUtf8 } from "node:buffer";
 import { encodeRecord } from "../../../engine/client/collections/changes.ts";
-import { differences } from "../../../runtime/client/typed/fields.ts";
+import { differences, findFields, type Path } from "../../../runtime/client/typed/fields.ts";
 import { type Issue, pathOf } from "../../../runtime/client/typed/schema.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
-import { parseRecordJson } from "../../collections/exact-json.ts";
+import { BadField } from "../../collections/exact-json.ts";
 import { droppedField } from "../../collections/json.ts";
 import type { LoadedCollection } from "../../collections/load.ts";
 import { usage } from "../../ctl/live/input.ts";
@@ -17,15 +18,12 @@ import {
   type NumberedPair,
   parsedLines,
 } from "../reader.ts";
-import { checkKeySize, expiryOf, type Fields, isFields } from "../record.ts";
-import { Columns, columnsText, type Mapping, parseTypes, type Row } from "./columns.ts";
-import { csvRows, dialectOf } from "./csv.ts";
-import { SchemaFields } from "./fields.ts";
-
-export interface SourceFlags {
-  readonly keyFields?: string;
-  readonly types?: string;
-}
+import { checkKeySize, isFields } from "../record.ts";
+import { BadLines, columnsText, optionText, problemText, renameOrSkip } from "./bad-lines.ts";
+import { Columns } from "./columns.ts";
+import { csvRows, dialectOf, lineBreaksIn } from "./csv.ts";
+import { JsonLines } from "./json-lines.ts";
+import { CSV_FLAGS, type Mapping, mappingOf, type Row, type SourceFlags } from "./options.ts";
 
 /** Files that are no text, by their first bytes in hex. */
 const BINARY_FILES: readonly (readonly [string, string])[] = [
@@ -33,37 +31,34 @@ const BINARY_FILES: readonly (readonly [string, string])[] = [
   ["d0cf11e0", "a workbook: save its sheet as CSV"],
   ["1f8b", "compressed with gzip: decompress it"],
 ];
-const LINE_FIELDS = ["key", "value", "expiresAtMs"];
 /** With more names than these, the values are maps, and have no generated fields. */
 const MAX_GIVEN_FIELDS = 1024;
+/** So much of the first line shows the format and the delimiter. */
+const SAMPLE_BYTES = 256 << 10;
 
 export class Source {
+  readonly bad: BadLines = new BadLines();
   readonly #mapping: Mapping;
   readonly #path: string;
-  /** The key's fields that do not stay in the value. */
-  readonly #keyOnly: readonly string[];
   /** The top-level fields that some record of the file has. */
   readonly #given = new Set<string>();
-  #noun: "column" | "field" = "field";
+  /** Undefined for JSON. */
+  #columns: Columns | undefined;
 
   constructor(loaded: LoadedCollection, path: string, flags: SourceFlags) {
-    const keyFields = flags.keyFields?.split(",").map((name) => name.trim());
-    const { keyTypes, name } = loaded;
-    if (keyFields !== undefined && keyFields.length !== keyTypes.length)
-      usage(
-        `--key-fields needs one name for each element of the key of ${name}: [${keyTypes.join(", ")}]`,
-      );
-    const fields = new SchemaFields(loaded);
-    this.#mapping = { loaded, fields, keyFields, types: parseTypes(flags.types) };
+    this.#mapping = mappingOf(loaded, flags);
     this.#path = path;
-    this.#keyOnly = keyFields?.filter((one) => !fields.has(one)) ?? [];
   }
 
-  readonly parse = (chunks: Chunks): Batches => batchesOf(this.#pairs(blocksOf(chunks)));
+  /** Leaves out the lines that it adds to `bad`. */
+  readonly parse = (chunks: Chunks): Batches =>
+    batchesOf(this.#pairs(checkedBlocks(blocksOf(chunks, this.#mapping.flags.charset))));
 
   /** Such as "line 7, column code". By default it names the key. */
   place(line: number, names: readonly string[] = this.#mapping.keyFields ?? []): string {
-    return names.length === 0 ? `line ${line}` : `line ${line}, ${columnsText(names, this.#noun)}`;
+    if (names.length === 0) return `line ${line}`;
+    const given = names.map((name) => this.#columns?.givenName(name) ?? name);
+    return `line ${line}, ${columnsText(given, this.#columns ? "column" : "field")}`;
   }
 
   /** Whether a value of the file equals a stored one, but for what the schema has generated. */
@@ -83,125 +78,132 @@ export class Source {
     while (firstLine === undefined) {
       const next = await blocks.next();
       if (next.done === true) return;
-      const { content } = next.value;
-      const kind = BINARY_FILES.find(([start]) => content.toString("hex", 0, 4).startsWith(start));
-      if (kind !== undefined) usage(`the file is ${kind[1]}`);
       skipped.push(next.value);
-      firstLine = /\S[^\r\n]*/.exec(content.toString())?.[0];
+      const { content } = next.value;
+      firstLine = /^.*\S.*/m.exec(content.toString("utf8", 0, SAMPLE_BYTES))?.[0];
+      if (content.length > SAMPLE_BYTES) firstLine ??= "";
     }
     async function* all(): AsyncGenerator<Block> {
-      yield* skipped;
+      yield* skipped.splice(0);
       yield* blocks;
     }
-    if (firstLine.includes("\0")) usage("the file is not UTF-8 text: save it as UTF-8");
-    if (!isJsonFile(this.#path, firstLine)) {
+    const { flags } = this.#mapping;
+    if (firstLine.includes("\0") && flags.columns === undefined)
+      usage("the file is not UTF-8 text: if it is UTF-16, add --charset utf-16le");
+    const ofCsv = CSV_FLAGS.find((name) => flags[name] !== undefined);
+    if (flags.columns !== undefined || !isJsonFile(this.#path, firstLine.trim())) {
       yield* this.#ofCsv(all(), firstLine);
       return;
     }
-    if (firstLine.startsWith("["))
+    if (firstLine.trim().startsWith("["))
       usage("the file is a JSON array: put one record on each line, as jq -c '.[]' does");
-    if (this.#mapping.types.size > 0) usage("--types is for CSV, and the file has JSON Lines");
-    yield* parsedLines(all(), (text, line) => this.#pairOf(this.#rowOfJson(text), line, true));
+    if (ofCsv !== undefined) usage(`--${ofCsv} is for CSV, and the file has JSON Lines`);
+    const lines = new JsonLines(this.#mapping);
+    let isGood = false;
+    yield* parsedLines(all(), (text, line) =>
+      this.bad.attempt(line, () => {
+        const pair = this.#pairOf(line, () => lines.rowOf(text, line), true);
+        isGood = true;
+        return pair;
+      }),
+    );
+    if (isGood) lines.checkNames();
   }
 
-  async *#ofCsv(blocks: AsyncIterable<Block>, header: string): AsyncGenerator<NumberedPair[]> {
-    this.#noun = "column";
-    const dialect = dialectOf(header);
+  async *#ofCsv(blocks: AsyncIterable<Block>, firstLine: string): AsyncGenerator<NumberedPair[]> {
+    const { flags, loaded, fields } = this.#mapping;
+    const dialect = dialectOf(firstLine, flags);
     let columns: Columns | undefined;
-    for await (let rows of csvRows(blocks, dialect)) {
-      if (rows.length === 0) continue;
-      if (columns === undefined) {
-        columns = new Columns(this.#mapping, dialect, rows[0]!, rows.slice(1));
-        rows = rows.slice(1);
+    for await (const rows of csvRows(blocks, dialect)) {
+      const pairs: NumberedPair[] = [];
+      for (const row of rows) {
+        const isHeader = columns === undefined && flags.columns === undefined;
+        const known = (this.#columns = columns ??= new Columns(this.#mapping, dialect, row));
+        if (isHeader) continue;
+        const pair = this.bad.attempt(row.line, () => {
+          const read = known.rowOf(row);
+          const withJson = (): Row =>
+            known.hasJson ? { ...read, value: loaded.json.valueFromJson(read.value, flags) } : read;
+          // The header's check has seen to the fields, if all values have the same.
+          return this.#pairOf(row.line, withJson, known.hasJson || !fields.isOneObject);
+        });
+        if (pair !== undefined) pairs.push(pair);
       }
-      yield rows.map((row) => this.#pairOf(columns!.rowOf(row), row.line, columns!.hasJson));
+      yield pairs;
     }
   }
 
-  #rowOfJson(text: string): Row {
-    const { keyFields, loaded } = this.#mapping;
-    const record = attempt("expected one JSON object on each line", () => parseRecordJson(text));
-    if (!isFields(record)) usage("expected one JSON object on each line");
-    const keyOf = (json: unknown): unknown[] =>
-      attempt("wrong key", () => loaded.json.keyFromJson(bareIntegers(json)));
-    if (keyFields === undefined) {
-      if (
-        !("key" in record && "value" in record) ||
-        Object.keys(record).some((name) => !LINE_FIELDS.includes(name))
-      )
-        usage('expected {"key":[...],"value":...}, or plain records with --key-fields');
-      const { key, value, expiresAtMs } = record;
-      if (typeof value === "string" && /^rutile\/v\d+ /.test(value))
-        usage("the value is in its stored form: import this file without --collection");
-      return { key: keyOf(key), value, expiresAtMs: expiryOf(expiresAtMs) };
-    }
-    const missing = keyFields.find((name) => !Object.hasOwn(record, name));
-    if (missing !== undefined) {
-      const advice =
-        "key" in record && "value" in record
-          ? ": leave out --key-fields for lines of {key, value}"
-          : "";
-      usage(`the key's field ${missing} is missing${advice}`);
-    }
-    const key = keyOf(keyFields.map((name) => record[name]));
-    const fields = Object.entries(record).filter(([name]) => !this.#keyOnly.includes(name));
-    return {
-      key,
-      value: this.#keyOnly.length === 0 ? record : Object.fromEntries(fields),
-      expiresAtMs: 0,
-    };
-  }
-
-  #pairOf(row: Row, line: number, isJson: boolean): NumberedPair {
-    const { json, schema, declaration } = this.#mapping.loaded;
+  #pairOf(line: number, read: () => Row, mayDrop: boolean): NumberedPair {
+    const { schema, declaration } = this.#mapping.loaded;
+    let row: Row | undefined;
     try {
+      const { value, expiresAtMs } = (row = read());
       const key = declaration.format.packKey(row.key);
       checkKeySize(key);
-      const value = isJson ? json.valueFromJson(row.value) : row.value;
-      const dropped = isJson ? droppedField(schema, value) : this.#droppedFromCsv(value);
-      if (dropped !== undefined)
-        usage(`the schema has no field ${dropped}, and would not store it`);
+      const dropped = mayDrop ? droppedField(schema, value) : undefined;
+      if (dropped !== undefined) {
+        const advice = dropped.includes(".") ? "" : `: ${renameOrSkip(dropped)}`;
+        usage(`the schema has no field ${dropped}, and would not store it${advice}`);
+      }
       if (isFields(value) && this.#given.size < MAX_GIVEN_FIELDS)
         for (const name in value) this.#given.add(name);
-      const bytes = encodeRecord(declaration.layout, key, value);
-      return { key, value: bytes, expiresAtMs: row.expiresAtMs, line };
+      return { key, value: encodeRecord(declaration.layout, key, value), expiresAtMs, line };
     } catch (error) {
-      throw this.#errorAt(line, error as Error);
+      throw error instanceof LineError ? error : this.#errorAt(line, error as Error, row?.value);
     }
-  }
-
-  /** The header's check has seen to it if all values have the same fields. */
-  #droppedFromCsv(value: unknown): string | undefined {
-    const { fields, loaded } = this.#mapping;
-    return fields.isOneObject ? undefined : droppedField(loaded.schema, value);
   }
 
   /** Names the field of the schema's first issue, if there is one. */
-  #errorAt(line: number, error: Error): CommandError {
-    const [issue] = Array.from(
-      ((error.cause as Error | undefined)?.cause ?? []) as Iterable<Issue>,
-    );
+  #errorAt(line: number, error: Error, value: unknown): CommandError {
+    const placeOf = (path: Path): string =>
+      this.place(line, path.length === 0 ? [] : [path.join(".")]);
+    if (error instanceof BadField)
+      return new CommandError(
+        EXIT.usage,
+        `${placeOf(error.path)}: ${problemText(error.text, error.cause)}`,
+      );
+    const issues = (error.cause as Error | undefined)?.cause;
+    const [issue] = Array.from((issues ?? []) as Iterable<Issue>);
     const path = issue === undefined ? [] : pathOf(issue);
-    const text = `${this.place(line, path.length === 0 ? [] : [path.join(".")])}: ${issue?.message ?? error.message}`;
-    return new LineError(error instanceof CommandError ? error.status : EXIT.usage, text);
+    const text = `${placeOf(path)}: ${issue?.message ?? error.message}`;
+    if (error instanceof CommandError) return new CommandError(error.status, text);
+    return new CommandError(EXIT.usage, text + this.#adviceFor(value, path));
+  }
+
+  /** For a value that the collection refuses, because of the field at `path` if that is known. */
+  #adviceFor(value: unknown, path: Path): string {
+    if (!isFields(value)) return "";
+    const long = findFields(value, (one) => typeof one === "bigint").find(
+      ({ length }) => length === 1,
+    );
+    const name = String(path[0] ?? long?.[0]);
+    if (name === long?.[0])
+      return ` (to store its digits as text, add ${optionText("--types", `${name}=string`)})`;
+    const isMissing = path.length === 1 && !Object.hasOwn(value, name);
+    return isMissing
+      ? ` (if the file calls it otherwise, add ${optionText("--rename", `NAME=${name}`)})`
+      : "";
   }
 }
 
 function isJsonFile(path: string, firstLine: string): boolean {
-  if (/\.[ct]sv$/i.test(path)) return false;
+  if (/\.[ct]sv$/i.test(path)) return firstLine.startsWith('{"');
   return /\.(nd)?jsonl?$/i.test(path) || /^(\{|\[\s*(\{|$))/.test(firstLine);
 }
 
-/** `parseRecordJson` tags an integer that no number holds. */
-const bareIntegers = (key: unknown): unknown =>
-  Array.isArray(key)
-    ? key.map((element) => (element as Fields | null)?.["$bigint"] ?? element)
-    : key;
-
-function attempt<T>(problem: string, work: () => T): T {
-  try {
-    return work();
-  } catch (error) {
-    return usage(`${problem}: ${(error as Error).message}`);
+async function* checkedBlocks(blocks: AsyncIterable<Block>): AsyncGenerator<Block> {
+  for await (const block of blocks) {
+    const { line, content } = block;
+    const start = line === 1 ? content.toString("hex", 0, 4) : "";
+    const kind = BINARY_FILES.find(([magic]) => start.startsWith(magic));
+    if (kind !== undefined) usage(`the file is ${kind[1]}`);
+    if (!isUtf8(content)) {
+      const text = content.toString();
+      const bad = line + lineBreaksIn(text.slice(0, text.indexOf("\ufffd")));
+      usage(
+        `line ${bad}: the text is not UTF-8: name its character set, as in --charset windows-1252`,
+      );
+    }
+    yield block;
   }
 }

@@ -1,0 +1,67 @@
+/** An export of records is imported by another version of its collection. */
+import { deepStrictEqual as same } from "node:assert";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite } from "../harness.ts";
+import { ctlWith } from "../runtime/ctl-command.ts";
+import { scratch } from "./databases.ts";
+import { saved, type Table, table } from "./record-files.ts";
+
+const test = suite("embedded: import of other versions");
+
+const first = table(
+  `key: ["integer"], value: z.object({ euros: z.number(), zip: z.string(), at: z.date(), ids: z.array(z.bigint()) })`,
+  "",
+);
+const second = table(
+  `key: ["integer"], value: z.object({ cents: z.int(), zip: z.string(), ms: z.int(),
+    next: z.array(z.bigint()) }),
+  version: 2,
+  migrations: { 2: (old) => ({ ...old, cents: old.euros * 100,
+    ms: old.at.getTime(), next: old.ids.map((id) => id + 1n) }) }`,
+  "",
+);
+const lineWith = (ids: string): string =>
+  `{"key":[1],"value":{"euros":35,"zip":"10115","at":"1970-01-01T00:00:00.005Z","ids":[${ids}]}}`;
+
+async function exported({ module }: Table, file: string): Promise<string> {
+  const ctl = ctlWith("--data-dir", scratch(), "--collection", module);
+  const copy = join(scratch(), "copy.jsonl");
+  await ctl.says(`import ${file}`, /^0 imported 1 record/);
+  await ctl.says(`export ${copy}`, /^0 exported 1 record/);
+  return copy;
+}
+
+test("a later version migrates an export with its types, and an earlier one refuses it", async () => {
+  const file = await exported(first, saved(lineWith('"5"')));
+  same(JSON.parse(readFileSync(file, "utf8")), {
+    ...JSON.parse(lineWith('"5"')),
+    version: 1,
+    tags: { at: "$date", ids: { 0: "$bigint" } },
+  });
+  const expected = [{ cents: 3500, zip: "10115", ms: 5, next: [6n] }];
+  same(await second.values(file), expected);
+  const later = await exported(second, file);
+  same(await second.values(later), expected);
+  await first.refuses(later, "", /line 1: the record has version 2, but rows declares 1/);
+});
+
+test("an export without versions needs its version, and the types of doubtful texts", async () => {
+  const file = saved(lineWith(""));
+  await second.refuses(file, "", /line 1: the record has no version.*--from-version/);
+  await second.refuses(file, "--from-version 1", /need the type of zip.*--types 'zip=TYPE'/);
+  same(await second.values(file, "--from-version 1 --types zip=string,at=date"), [
+    { cents: 3500, zip: "10115", ms: 5, next: [] },
+  ]);
+  await second.refuses(file, "--from-version 2", /line 1, field cents/);
+});
+
+test("large numbers and big integers keep their types through an export", async () => {
+  const any = table(`key: ["integer"], value: codecs.msgpack()`, "");
+  const line = '{"key":[1],"value":[1500000000123456800,{"$bigint":"1500000000123456800"},1e300]}';
+  same(await any.values(await exported(any, saved(line))), [
+    [Number(1500000000123456800n), 1500000000123456800n, 1e300],
+  ]);
+});
+
+test.run();
