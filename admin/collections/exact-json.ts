@@ -42,14 +42,15 @@ export class BadField extends Error {
   }
 }
 
-/** A reviver makes `JSON.parse` several times slower, so only such a text gets one. */
-const MAY_HAVE_LONG_NUMBER = /(?:^|[:,[])\s*-?(?:[\d.]{16}|[\d.]+[eE])/;
+/** Finds each number that may be long, and some texts that look like one. */
+const CANDIDATE = /(?:^|[:,[])\s*(-?(?=[\d.]{16}|[\d.]+[eE])\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)/g;
 const MONGO_NUMBERS = ["$numberInt", "$numberLong", "$numberDouble", "$numberDecimal"];
 const NOT_FINITE = /^(NaN|-?Infinity)$/;
 
 /** `replace` gives what stands for each `LongNumber`. */
 export function parseLongNumbers(text: string, replace: (source: string) => unknown): unknown {
-  if (!MAY_HAVE_LONG_NUMBER.test(text)) return JSON.parse(text);
+  // A reviver makes `JSON.parse` several times slower.
+  if (!text.matchAll(CANDIDATE).some(([, number]) => isLong(number!))) return JSON.parse(text);
   return JSON.parse(text, (_, value: unknown, context?: { readonly source?: string }) =>
     typeof value === "number" && isLong(context!.source!) ? replace(context!.source!) : value,
   );

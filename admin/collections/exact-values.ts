@@ -43,6 +43,7 @@ const significantDigits = (text: string): string =>
 export function keepsDigits(text: string): boolean {
   const number = Number(text);
   if (!Number.isFinite(number)) return false;
+  if (String(number) === text) return true;
   const integer = INTEGER.exec(text)?.[1];
   if (integer !== undefined)
     return String(number) === integer || BigInt(number) === BigInt(integer);

@@ -105,6 +105,7 @@ test("quotation marks never join rows unasked", async () => {
   same(await titles.values(saved('id,title\n1,"Hello\nAda, hi"')), [{ title: "Hello\nAda, hi" }]);
   same(await titles.values(saved('id,title\n1,"a\n2,b"'), "--quoting csv"), [{ title: "a\n2,b" }]);
   same(await titles.values(saved("1|a,b"), "--columns id,title --delimiter |"), [{ title: "a,b" }]);
+  await titles.refuses(saved("id\ttitle\n1\tC:\\"), "--quoting backslash", /begins no escape/);
   await titles.refuses(saved("id,title\n1,a"), "--columns id,title", /line 1 is a header/);
 });
 

@@ -19,16 +19,14 @@ interface Column {
   readonly isJson: boolean;
 }
 
-/** Those that PostgreSQL writes. */
-const ESCAPES: Readonly<Record<string, string>> = {
-  b: "\b",
-  f: "\f",
-  n: "\n",
-  r: "\r",
-  t: "\t",
-  v: "\v",
-  "\\": "\\",
-};
+const BACKSLASH = 0x5c;
+/** Those that PostgreSQL writes: from the byte after the backslash to the one that is meant. */
+const ESCAPES: ReadonlyMap<number | undefined, number> = new Map(
+  ["b\b", "f\f", "n\n", "r\r", "t\t", "v\v", "\\\\"].map((pair) => [
+    pair.charCodeAt(0),
+    pair.charCodeAt(1),
+  ]),
+);
 
 export class Columns {
   /** Whether the values may have parts that the schema has not seen in the header. */
@@ -256,11 +254,19 @@ function checkUnquoted(text: string, nullMarker: string | undefined): void {
     throw new BadValue("has a backslash", CHOOSE_QUOTING);
 }
 
-const unescaped = (text: string): string =>
-  text.replaceAll(/\\(.?)/gs, (_, letter: string) => {
-    if (Object.hasOwn(ESCAPES, letter)) return ESCAPES[letter]!;
-    throw new BadValue(
-      "has a backslash that begins no escape",
-      "if it is an ordinary character, use --quoting none",
-    );
-  });
+/** In place, because `replaceAll` would keep an array for each of millions of escapes. */
+function unescaped(text: string): string {
+  if (!text.includes("\\")) return text;
+  const bytes = Buffer.from(text);
+  let length = 0;
+  for (let at = 0; at < bytes.length; at++) {
+    const byte = bytes[at] === BACKSLASH ? ESCAPES.get(bytes[++at]) : bytes[at];
+    if (byte === undefined)
+      throw new BadValue(
+        "has a backslash that begins no escape",
+        "if it is an ordinary character, use --quoting none",
+      );
+    bytes[length++] = byte;
+  }
+  return bytes.toString("utf8", 0, length);
+}
