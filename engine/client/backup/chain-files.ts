@@ -40,7 +40,7 @@ export async function* chainFiles(
   for (const info of filesIn(full, range)) {
     const own = within(info, range);
     if (!changes.isLoaded) await changes.load();
-    if (changes.nextIn(own) !== undefined) yield* merge(run, full, info, own, changes);
+    if (changes.nextIn(own) !== undefined) yield* merge(run, chain, info, own, changes);
     else if (info.puts > 0) yield { type: "unchanged", info };
   }
 }
@@ -80,17 +80,17 @@ async function cursorOf(
 
 async function* merge(
   { digest, sizes }: Reading,
-  full: Stored,
+  chain: readonly Stored[],
   info: FileInfo,
   range: KeyRange,
   changes: Changes,
 ): ChainFiles {
-  const base = (await openFile(full, info, digest)).within(range);
+  const base = (await openFile(chain.at(-1)!, info, digest)).within(range);
   let writer = new DataFileWriter();
   const finish = (): ChainFile => {
     const file = builtFile(writer, range);
     writer = new DataFileWriter();
-    return { ...file, isMerged: true };
+    return { ...file, isMerged: chain.length > 1 };
   };
   for (let hasBase = base.next(); ; changes.skip()) {
     if (!changes.isLoaded) await changes.load();

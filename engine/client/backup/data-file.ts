@@ -24,7 +24,7 @@ export interface BuiltFile {
   readonly bytes: Uint8Array;
   readonly dataBytes: number;
   /** Set if it is a file of a full backup with later changes. */
-  readonly isMerged?: true;
+  readonly isMerged?: boolean;
 }
 
 export const builtFile = (writer: DataFileWriter, range: KeyRange): BuiltFile => ({
