@@ -14,7 +14,10 @@ const test = suite("client: unknown fields");
 
 const key = ["integer"] as const;
 const byName = { key: ["string"], of: (user: any) => [user.name ?? ""] as const } as const;
-const ERASES = { reason: "misuse", message: /would erase the stored field "[\w.]*phone"/ };
+const UNCLEAR = {
+  reason: "misuse",
+  message: /unclear what becomes of the stored field "[\w.]*phone".* To keep it, .* To remove it, /,
+};
 
 type Declare = (prefix: string, value: any, schema: any) => any;
 
@@ -68,7 +71,7 @@ for (const [name, l] of Object.entries(LIBRARIES)) {
           const [older, newer] = releases(schema, declare, codec);
           const rename = async (from: object, to: object): Promise<void> => {
             const read = await older.get(from, [1]);
-            deepStrictEqual(read, { name: "Ada", home: { town: "Leeds" } });
+            deepStrictEqual(structuredClone(read), { name: "Ada", home: { town: "Leeds" } });
             await older.put(to, [1], JSON.parse(JSON.stringify({ ...read, name: "Eve" })));
           };
           for (const update of [
@@ -115,13 +118,66 @@ for (const [kind, declare] of Object.entries(KINDS)) {
       deepStrictEqual(await newer.batchGet(client, [[1], [2]]), [ada, bob]);
     }));
 
-  test(`${kind}: a result keeps its fields under another prefix with the same schema`, () =>
+  test(`${kind}: a new object keeps the top-level fields of a key that was never read`, () =>
     withClient(async (client) => {
-      const [active, newerActive] = releases(person, declare);
-      const [archived, newerArchived] = releases(person, declare, codecs.msgpack);
-      await newerActive.put(client, [1], ada);
-      await archived.put(client, [1], await active.get(client, [1]));
-      deepStrictEqual(await newerArchived.get(client, [1]), ada);
+      const [older, newer] = releases(person, declare);
+      await newer.put(client, [1], ada);
+      await older.put(client, [1], { name: "Eve" });
+      deepStrictEqual(await newer.get(client, [1]), { ...ada, name: "Eve" });
+    }));
+
+  test(`${kind}: no field reaches another collection or database, and the refusal names both ways`, () =>
+    withClient((client) =>
+      withClient(async (elsewhere) => {
+        const [users, newerUsers] = releases(person, declare);
+        const [directory, newerDirectory] = releases(person, declare, codecs.msgpack);
+        const [events] = releases(z.object({ of: z.array(person) }), declare);
+        const plain = subspace("events", { key, value: codecs.json() });
+        await newerUsers.put(client, [1], ada);
+        const read = await users.get(client, [1]);
+        const refusal = {
+          reason: "misuse",
+          message: /such as "phone".*never copied.*structuredClone\(value\).*add them to both/,
+        };
+        for (const copy of [
+          () => directory.put(client, [1], read),
+          () => client.transaction((t) => directory.insert(t, [1], { ...read })),
+          () => events.put(client, [1], { of: [read] }),
+          () => plain.put(client, [1], { user: read }),
+          () => users.put(elsewhere, [1], { ...read }),
+        ])
+          await rejects(copy, refusal);
+        await directory.put(client, [1], structuredClone(read));
+        deepStrictEqual(await newerDirectory.get(client, [1]), { name: "Ada" });
+      }),
+    ));
+
+  test(`${kind}: a swap with a record that has no unknown fields is refused, or follows a deletion`, () =>
+    withClient(async (client) => {
+      const [older, newer] = releases(person, declare);
+      const eve = { name: "Eve" };
+      await Promise.all([ada, eve].map((user, id) => newer.put(client, [id], user)));
+      const swap = (ids: number[], deletes: boolean) =>
+        client.transaction(async (t) => {
+          const read = await older.batchGet(t, [[0], [1]]);
+          if (deletes) await older.delete(t, [0]);
+          for (const id of ids) await older.put(t, [id], { ...read[1 - id] });
+        });
+      await rejects(swap([0, 1], false), /two records would have.*delete its old key/);
+      await rejects(swap([1, 0], false), /two records would have.*delete its old key/);
+      await swap([0, 1], true);
+      deepStrictEqual(await newer.batchGet(client, [[0], [1]]), [eve, ada]);
+    }));
+
+  test(`${kind}: a value that the schema rejects is replaced only if no field is lost`, () =>
+    withClient(async (client) => {
+      const [older, newer] = releases(z.object({ name: z.string().min(4) }), declare);
+      await newer.put(client, [1], ada);
+      await rejects(older.put(client, [1], { name: "Evelyn" }), /cannot (read|decode)/);
+      if (kind === "indexed") return;
+      await newer.put(client, [2], { name: "Eve" });
+      await older.put(client, [2], { name: "Evelyn" });
+      deepStrictEqual(await newer.get(client, [2]), { name: "Evelyn" });
     }));
 
   test(`${kind}: a long scan forgets no key`, () =>
@@ -181,7 +237,7 @@ test("a read sees an earlier put that must first read the old value, and no late
           older.put(t, [1], { name: "Joy" }),
         ]),
       );
-      deepStrictEqual(seen, { name: "Eve" });
+      deepStrictEqual(structuredClone(seen), { name: "Eve" });
       deepStrictEqual(await newer.get(client, [1]), { ...ada, name: "Joy" });
     }
   }));
@@ -204,7 +260,7 @@ test("a read that waits for a put sees no later put of another key, and hinders 
         if (putsAnother) await Promise.all([put, older.put(t, [2], joy), seen]);
         else await put;
         const [values] = await Promise.all([seen, t.commit()]);
-        deepStrictEqual(values, [eve]);
+        deepStrictEqual(structuredClone(values), [eve]);
         deepStrictEqual(await older.get(client, [2]), putsAnother ? joy : undefined);
       }
   }));
@@ -249,7 +305,7 @@ test("the puts of a collection without an index share their reads of the old rec
     await t.rollback();
   }));
 
-test("an item keeps its fields unless it is changed, and then the write is refused", () =>
+test("an item keeps its fields, and a new one in its place is refused", () =>
   withClient(async (client) => {
     const eve = { name: "Eve" };
     const update = (change: (read: any) => unknown, stored: unknown = [ada, bob]) =>
@@ -263,13 +319,16 @@ test("an item keeps its fields unless it is changed, and then the write is refus
     ]);
     await rejects(
       update(([a]) => [a, eve]),
-      ERASES,
+      UNCLEAR,
     );
     const twins = [ada, { ...ada, phone: "9" }];
     deepStrictEqual(await update((all) => all, twins), twins);
+    deepStrictEqual(await update((all) => all.slice(1), twins), twins.slice(1));
+    deepStrictEqual(await update(([a, b]) => [a, { ...b, ...eve }]), [ada, { ...bob, ...eve }]);
+    deepStrictEqual(await update((all) => structuredClone(all.toReversed())), [bob, ada]);
     await rejects(
-      update((all) => all.slice(1), twins),
-      ERASES,
+      update((all) => structuredClone(all.slice(1)), twins),
+      UNCLEAR,
     );
   }));
 
@@ -286,14 +345,14 @@ test("fields are kept in maps, sets, records and tuples, and if the schema delet
     for (const [schema, stored] of cases)
       deepStrictEqual(await updated(client, schema, stored, same), stored);
     const renamed = await updated(client, z.map(z.int(), person), new Map([[1, ada]]), (map) =>
-      map.set(1, { name: "Eve" }),
+      map.set(1, { ...map.get(1), name: "Eve" }),
     );
     deepStrictEqual(renamed, new Map([[1, { ...ada, name: "Eve" }]]));
     const optional = z.object({ owner: person.optional() });
     deepStrictEqual(await updated(client, optional, { owner: ada }, () => ({})), {});
   }));
 
-test("fields do not pass to another option of a union", () =>
+test("fields do not pass to a new object of another option of a union", () =>
   withClient(async (client) => {
     const options = (l: any) =>
       ["a", "b"].map((is) => l.object({ is: l.literal(is), name: l.string() }));
@@ -307,9 +366,11 @@ test("fields do not pass to another option of a union", () =>
       ofArkType("'a'").or(ofArkType("'b'", { "b?": "number" })),
     ]) {
       const update = (change: object) =>
-        updated(client, schema, { is: "a", ...ada }, (read) => ({ ...read, ...change }));
+        updated(client, schema, { is: "a", ...ada }, (read) =>
+          structuredClone({ ...read, ...change }),
+        );
       deepStrictEqual(await update({ name: "Eve" }), { is: "a", ...ada, name: "Eve" });
-      await rejects(update({ is: "b" }), ERASES);
+      await rejects(update({ is: "b" }), UNCLEAR);
     }
   }));
 
@@ -339,8 +400,8 @@ test("`writeAs` refuses a write that would lose a value", () =>
     await collection("write as", { ...version2, value }).put(client, [1], ada);
     const older = collection("write as", { ...version2, value: person, writeAs });
     const read = (await older.get(client, [1]))!;
-    await rejects(older.put(client, [1], { ...read }), ERASES);
-    await rejects(older.put(client, [2], read), ERASES);
+    await rejects(older.put(client, [1], { name: "Eve" }), /has no place for them/);
+    await rejects(older.put(client, [2], read), /has no place for them/);
     deepStrictEqual(await users.get(client, [1]), { ...ada, rank: 1 });
   }));
 

@@ -3,6 +3,7 @@ import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import type { Pair } from "../bytes.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
+import type { Completion, EncodedRecord } from "./schema.ts";
 
 export interface EntryChange {
   readonly type: "put" | "delete";
@@ -65,12 +66,29 @@ export function changesOf(
   return { written, kept };
 }
 
-/** The bytes that a put of `value` stores. With `writeAs`, they have the earlier version. */
-export function encodeRecord<Value>({ codec }: Layout<Value>, key: Key, value: Value): Uint8Array {
-  const bytes = codec.encode(key, value);
-  if (codec.encodeOlder === undefined) return bytes;
+/** What a put of `value` stores. With `writeAs`, the bytes have the earlier version. */
+export function encodeForPut<Value>(
+  { codec }: Layout<Value>,
+  key: Key,
+  value: Value,
+): EncodedRecord {
+  const encoded = codec.encodeForPut?.(key, value) ?? {
+    bytes: codec.encode(key, value),
+    complete: undefined,
+  };
+  if (codec.encodeOlder === undefined) return encoded;
   // The conversion gets the value as a read would return it, with the schema's defaults.
-  const older = codec.encodeOlder(key, codec.decode(key, bytes));
+  const older = codec.encodeOlder(key, codec.decode(key, encoded.bytes));
   assert(codec.versionOf(older) < codec.version, "`writeAs` stores an earlier version");
-  return older;
+  const { bytes, complete } = encoded;
+  const unlessLossy: Completion = (old, t) => {
+    const whole = complete!(old, t);
+    assert(whole === bytes, "`writeAs` refuses a record with unknown fields");
+    return older;
+  };
+  return { bytes: older, complete: complete && unlessLossy };
 }
+
+/** The bytes of `encodeForPut`, for a key that has no record. */
+export const encodeRecord = <Value>(layout: Layout<Value>, key: Key, value: Value): Uint8Array =>
+  encodeForPut(layout, key, value).bytes;

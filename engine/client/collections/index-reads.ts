@@ -116,7 +116,7 @@ async function rowsOf(
     const record = records.get(key);
     if (record === undefined) continue;
     view.own?.writer.replaced.remember(key, record);
-    const value = index.collection.codec.decode(key, record.value);
+    const value = index.collection.codec.decode(key, record.value, view.reader);
     const entry = entries[i]!.key;
     if (view.hasEntry(key, entry, () => index.entriesOfStored(key, value))) {
       rows.push({ entry, key, value, expiresAtMs: record.expiresAtMs });

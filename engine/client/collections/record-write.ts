@@ -6,6 +6,7 @@ import type { PutOptions } from "../writes/transaction-options.ts";
 import { type Changes, changesOf, NO_CHANGES } from "./changes.ts";
 import { callBuild } from "./errors.ts";
 import type { Layout } from "./layout.ts";
+import type { Completion } from "./schema.ts";
 import { mismatchOf, type StoredDefinition, type StoredIndex, unbuiltIn } from "./stored-index.ts";
 
 export interface RecordWrite {
@@ -14,6 +15,7 @@ export interface RecordWrite {
   readonly key: Key;
   /** Undefined for a deletion. */
   readonly bytes: Uint8Array | undefined;
+  readonly complete?: Completion | undefined;
   readonly options: PutOptions;
 }
 
@@ -40,22 +42,8 @@ export const needsOldRecord = (
   stored: readonly StoredIndex[],
 ): boolean =>
   stored.length === 0
-    ? mayErase(write)
+    ? write.type === "put" && write.complete !== undefined
     : write.type !== "insert" || options.pessimistic === true || buffer.overrides(write.key);
-
-/** Whether the old record may have fields that the program does not know, and must keep. */
-const mayErase = ({ type, layout, key }: RecordWrite): boolean =>
-  type === "put" && layout.codec.mayErase?.(key) === true;
-
-/** `next` with those fields. */
-export function withUnknownFields(
-  write: RecordWrite,
-  old: Pair | undefined,
-  next: Pair | undefined,
-): Pair | undefined {
-  if (old === undefined || next === undefined || !mayErase(write)) return next;
-  return { ...next, value: write.layout.codec.carryOver!(write.key, old.value, next.value) };
-}
 
 /** The layout of `write` must declare all indexes of `stored`. */
 export function changesOfWrite(

@@ -5,7 +5,7 @@ import type { Transaction } from "../txn/transaction.ts";
 import { type RetryOptions, type TxnClient, withoutExpiry } from "../txn/txn-client.ts";
 import type { PutOptions } from "../writes/transaction-options.ts";
 import { isClient, isTransaction, type Reader } from "./batches.ts";
-import { encodeRecord } from "./changes.ts";
+import { encodeForPut } from "./changes.ts";
 import type { Layout } from "./layout.ts";
 import type { ReadObserver } from "./read-observer.ts";
 import type { RecordWrite } from "./record-write.ts";
@@ -22,7 +22,8 @@ export function putRecord<Value>(
   value: Value,
   options: WriteOptions = {},
 ): Promise<void> {
-  return write(to, { type: "put", layout, key, bytes: encodeRecord(layout, key, value), options });
+  const { bytes, complete } = encodeForPut(layout, key, value);
+  return write(to, { type: "put", layout, key, bytes, complete, options });
 }
 
 export function insertRecord<Value>(
@@ -32,8 +33,8 @@ export function insertRecord<Value>(
   value: Value,
   options: WriteOptions = {},
 ): Promise<void> {
-  const bytes = encodeRecord(layout, key, value);
-  return write(to, { type: "insert", layout, key, bytes, options });
+  const { bytes, complete } = encodeForPut(layout, key, value);
+  return write(to, { type: "insert", layout, key, bytes, complete, options });
 }
 
 export function deleteRecord(

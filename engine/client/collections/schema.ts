@@ -19,19 +19,32 @@ export interface RecordCodec<Value = unknown> {
   checkKey(record: Key): void;
   /** Returns bytes that nobody else holds, with the version `version`. */
   encode(record: Key, value: Value): Uint8Array;
-  /** Migrates a value of an earlier version, and throws for one of a later version. */
-  decode(record: Key, bytes: Uint8Array): Value;
+  /**
+   * Migrates a value of an earlier version, and throws for one of a later version. `from` is the
+   * transaction or snapshot of a read whose result the program gets.
+   */
+  decode(record: Key, bytes: Uint8Array, from?: object): Value;
   /** 0 if the value was stored without a version. */
   versionOf(bytes: Uint8Array): number;
   /** Whether `decode` needs a migration for this value. It may throw as `decode` does. */
   isOld?(record: Key, bytes: Uint8Array): boolean;
   /** For `writeAs`: converts a result of `decode` to an earlier version, and encodes that. */
   encodeOlder?(this: void, record: Key, value: Value): Uint8Array;
-  /** Whether `decode` may have left out stored fields of this record. */
-  mayErase?(record: Key): boolean;
-  /** Adds what `decode` leaves out of `old` to `bytes`, or throws. That changes no entry. */
-  carryOver?(record: Key, old: Uint8Array, bytes: Uint8Array): Uint8Array;
+  /** As `encode`, for a codec whose `decode` may leave out stored fields. */
+  encodeForPut?(record: Key, value: Value): EncodedRecord;
 }
+
+export interface EncodedRecord {
+  readonly bytes: Uint8Array;
+  /** Undefined if the write does not depend on the record that it replaces. */
+  readonly complete: Completion | undefined;
+}
+
+/**
+ * Returns the bytes with the fields that the program does not know, or the very same bytes if there
+ * are none. It may throw, and it changes no entry. `old` is what the transaction `t` replaces.
+ */
+export type Completion = (old: Uint8Array | undefined, t: object) => Uint8Array;
 
 /** The function that a program has declared. */
 export type IndexKind = "of" | "ofEach";

@@ -67,12 +67,12 @@ export async function viewOf(
 export class View {
   readonly index: IndexLayout;
   readonly cluster: Cluster;
+  readonly reader: Reader;
   /** Undefined unless the reader is a transaction. */
   readonly own: OwnState | undefined;
   readonly #query: Query;
   /** Undefined in a collection without a definition. */
   #stored: StoredIndex | undefined;
-  readonly #reader: Reader;
   readonly #timestamp: Timestamp;
   readonly #options: ReadOptions;
   /** The options for the reads of entries and records. */
@@ -93,7 +93,7 @@ export class View {
     this.#query = query;
     this.cluster = cluster;
     this.own = own;
-    this.#reader = reader;
+    this.reader = reader;
     this.#timestamp = timestamp;
     this.#options = options;
     const view = own && { timestamp, writes: own.writes, readsAhead: query.readsAhead === true };
@@ -150,15 +150,15 @@ export class View {
 
   getPairs(keys: readonly Key[]): Promise<Pairs> {
     const needCommitTs = this.#unconfirmed !== undefined;
-    return getPairs(this.#reader, keys, this.#inView, needCommitTs);
+    return getPairs(this.reader, keys, this.#inView, needCommitTs);
   }
 
   readBatch(range: KeyRange, options: ScanOptions): Promise<Batch> {
-    return readBatch(this.#reader, range, { ...this.#inView, ...options });
+    return readBatch(this.reader, range, { ...this.#inView, ...options });
   }
 
   countKeys(options: ScanOptions): Promise<number> {
-    return countKeys(this.#reader, { ...this.#inView, ...options });
+    return countKeys(this.reader, { ...this.#inView, ...options });
   }
 
   async #accept(definition: Definition): Promise<void> {
@@ -185,14 +185,14 @@ export class View {
   }
 
   #readDefinition(): Promise<Definition> {
-    const backoff = (this.own?.writer.parts ?? (this.#reader as Snapshot)).backoff(this.#options);
+    const backoff = (this.own?.writer.parts ?? (this.reader as Snapshot)).backoff(this.#options);
     return readDefinition(this.cluster, this.index.collection, this.#plain(), backoff);
   }
 
   /** A snapshot without the transaction's writes, whose reads the commit does not validate. */
   #plain(): Snapshot {
     const at = this.#timestamp;
-    return this.own?.writer.parts.snapshotAt(at) ?? (this.#reader as Snapshot).at(at);
+    return this.own?.writer.parts.snapshotAt(at) ?? (this.reader as Snapshot).at(at);
   }
 
   #plainOptions(): ReadOptions {

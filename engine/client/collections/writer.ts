@@ -45,7 +45,6 @@ import {
   changesOfWrite,
   needsOldRecord,
   problemOfWrite,
-  withUnknownFields,
   type RecordWrite,
 } from "./record-write.ts";
 import { newestSnapshot, ReliedDefinitions } from "./relied-definitions.ts";
@@ -83,6 +82,7 @@ export class Writer {
    * `records.end` stands for any record.
    */
   readonly queue: CallQueue<RecordWrite> = new CallQueue();
+  readonly #t: Transaction;
   readonly #isPessimistic: boolean;
   /** The declarations whose functions have passed their check in this transaction. */
   readonly #checked = new Set<Layout>();
@@ -91,6 +91,7 @@ export class Writer {
   #readAhead: ReadAhead | undefined;
 
   constructor(t: Transaction, parts: TransactionInternals) {
+    this.#t = t;
     this.parts = parts;
     this.#isPessimistic = parts.options.pessimistic === true;
     this.definitions = new ReliedDefinitions(parts);
@@ -190,7 +191,7 @@ export class Writer {
     const next = bytes && { key, value: bytes, expiresAtMs };
     const { written, kept } =
       plannedChanges(prepared, old) ?? changesOfWrite(this.parts, write, stored, { old, next });
-    const value = withUnknownFields(write, old, next)?.value;
+    const value = write.complete?.(type === "put" ? old?.value : undefined, this.#t) ?? bytes;
     const unique = uniqueEntriesOf(written);
     if (unique.length >= MIN_SHARED_READS && !unique.every((entry) => replaced.isAtHand(entry))) {
       if (this.#isPessimistic) await replaced.lock(unique, options);

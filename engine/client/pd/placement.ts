@@ -101,6 +101,11 @@ export class Placement {
     return this.#finder.leader !== undefined;
   }
 
+  /** As `clusterId`, but 0 before the first answer. */
+  get knownClusterId(): bigint {
+    return this.#finder.cluster;
+  }
+
   /** The id that all requests carry. */
   async clusterId(backoff: Backoff): Promise<bigint> {
     if (this.#finder.cluster === 0n) await this.#finder.find(backoff);

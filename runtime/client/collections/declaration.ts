@@ -61,20 +61,21 @@ export class Declaration {
       misuse("prefix", "a string or an array with at least one element", given);
     this.format = new TupleFormat(elements, declared.key);
     const version = declared.version ?? 1;
-    const values = (this.values = valuesOf(declared, version));
+    const prefix = this.format.packLeading([], "prefix");
+    const values = (this.values = valuesOf(prefix, declared, version));
     this.declared = declared;
     this.schema = formatCodecOf(codecOf(declared.value))?.schema;
     const indexes = declared.indexes ?? {};
     if (!isRecord(indexes)) misuse("indexes", "an object such as { byName: { key, of } }", indexes);
     this.layout = new Layout({
-      prefix: this.format.packLeading([], "prefix"),
+      prefix,
       codec: {
         version,
         versionOf,
         checkKey: (record) => void this.keyOf(record),
-        decode: (key, bytes) => values.decode(key, bytes),
+        decode: (key, bytes, from) => values.decode(key, bytes, from),
         isOld: (key, bytes) => values.isOld(key, bytes),
-        ...encodersOf(declared, version, values),
+        ...encodersOf(prefix, declared, version, values),
       },
       indexes: Object.entries(indexes).map(([name, index]) => this.#schemaOf(name, index)),
     });

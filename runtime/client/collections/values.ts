@@ -2,7 +2,7 @@
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
 import { isAbsent, misuse } from "../../../engine/client/arguments.ts";
 import { keyMisuse } from "../../../engine/client/collections/errors.ts";
-import type { RecordCodec } from "../../../engine/client/collections/schema.ts";
+import type { EncodedRecord, RecordCodec } from "../../../engine/client/collections/schema.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import { isRecord } from "../../../engine/client/options.ts";
 import { unstoredTime } from "../typed/clock-fields.ts";
@@ -13,7 +13,6 @@ import { migrationsOf, runStep } from "../typed/migrations.ts";
 import { MOVE_TRANSFORMS, UPGRADE } from "../typed/remedies.ts";
 import type { StandardSchema } from "../typed/schema.ts";
 import { codecOf, SubspaceValues } from "../typed/subspace-values.ts";
-import { erasure } from "../typed/unknown-fields.ts";
 import { versionOf } from "../typed/version-header.ts";
 import type { CollectionOptions, WriteAs } from "./types.ts";
 
@@ -27,6 +26,11 @@ const ANY_VALUE: StandardSchema = {
   "~standard": { version: 1, validate: (value) => ({ value }) },
 };
 
+const NO_PLACE =
+  "the record has fields that the schema does not know, and `writeAs` stores an earlier version, " +
+  "which has no place for them. To keep them, upgrade this program. To remove them, delete the " +
+  "record, and put structuredClone(value)";
+
 export function checkFields(what: string, declared: unknown, fields: readonly string[]): void {
   if (!isRecord(declared)) misuse(what, `declared as { ${fields.join(", ")} }`, declared);
   const unknown = Object.keys(declared).find((name) => !fields.includes(name));
@@ -35,38 +39,39 @@ export function checkFields(what: string, declared: unknown, fields: readonly st
 
 /** The part of the engine's codec that writes values. */
 export function encodersOf(
+  prefix: Key,
   declared: DeclaredValues,
   version: number,
   values: SubspaceValues<unknown, unknown>,
-): Pick<RecordCodec, "encode" | "encodeOlder" | "mayErase" | "carryOver"> {
+): Pick<RecordCodec, "encode" | "encodeOlder" | "encodeForPut"> {
   const encodeOlder = isAbsent(declared.writeAs)
     ? undefined
-    : olderEncoderOf(declared, version, values);
+    : olderEncoderOf(prefix, declared, version, values);
   const isFormat = formatCodecOf(codecOf<unknown, unknown>(declared.value)) !== undefined;
-  // The previous version has no place for a field that even this one does not know.
-  function refuseErasure(record: Key, bytes: Uint8Array): void {
+  // An application's codec may change its bytes before they are written.
+  const owned = (bytes: Uint8Array): Uint8Array => (isFormat ? bytes : new Uint8Array(bytes));
+  function encodeForPut(record: Key, value: unknown): EncodedRecord {
     const key = keyToBytes(record);
-    const partial = values.partialReadOf(key, bytes);
-    if (partial === undefined) return;
-    const why = "`writeAs` stores an earlier version";
-    throw keyMisuse(key, "cannot be given this value", erasure(partial, why));
+    const encoded = values.encode(key, value, undefined);
+    const { complete } = encoded;
+    if (isFormat && encodeOlder === undefined) return encoded;
+    const bytes = owned(encoded.bytes);
+    return {
+      bytes,
+      complete:
+        complete &&
+        ((old, t) => {
+          const whole = complete(old, t);
+          if (whole === encoded.bytes) return bytes;
+          if (encodeOlder === undefined) return owned(whole);
+          throw keyMisuse(key, `cannot be given this value: ${NO_PLACE}`);
+        }),
+    };
   }
   return {
-    encode(record, value) {
-      const encoded = values.encode(keyToBytes(record), value, undefined);
-      // An application's codec may change its bytes before they are written.
-      const bytes = isFormat ? encoded : new Uint8Array(encoded);
-      if (encodeOlder !== undefined) refuseErasure(record, bytes);
-      return bytes;
-    },
+    encode: (record, value) => encodeForPut(record, value).bytes,
+    encodeForPut,
     ...(encodeOlder && { encodeOlder }),
-    mayErase: (record) => values.mayErase(record),
-    carryOver(record, old, bytes) {
-      if (encodeOlder === undefined)
-        return new Uint8Array(values.carryOver(keyToBytes(record), old, bytes, undefined));
-      refuseErasure(record, old);
-      return bytes;
-    },
   };
 }
 
@@ -75,6 +80,7 @@ export function encodersOf(
  * as it is.
  */
 function olderEncoderOf(
+  prefix: Key,
   declared: DeclaredValues,
   current: number,
   values: SubspaceValues<unknown, unknown>,
@@ -95,7 +101,7 @@ function olderEncoderOf(
   }
   const codec = codecOf<unknown, unknown>(declared.value);
   const output = formatCodecOf(codec)?.schema && ANY_VALUE;
-  const older = new SubspaceValues(codec, output, migrationsOf({ version }));
+  const older = new SubspaceValues(prefix, codec, output, migrationsOf({ version }));
   function writeAndRead(key: Uint8Array, value: unknown): readonly [Uint8Array, unknown] {
     const failing = <T>(problem: string, step: () => T): T => {
       try {
@@ -114,7 +120,7 @@ function olderEncoderOf(
       runStep("it", convert, copyOf(value)),
     );
     return failing("the result of `writeAs.convert` cannot be stored and read back", () => {
-      const stored = new Uint8Array(older.encode(key, converted, output && "output"));
+      const stored = new Uint8Array(older.encode(key, converted, output && "output").bytes);
       if (versionOf(stored) !== version) throw new Error("the codec stores no version");
       return [stored, values.decode(key, stored)] as const;
     });
@@ -136,6 +142,7 @@ function olderEncoderOf(
 
 /** The schema is that of the stored value, so it is also `output`. */
 export function valuesOf(
+  prefix: Key,
   declared: DeclaredValues,
   version: number,
 ): SubspaceValues<unknown, unknown> {
@@ -145,9 +152,9 @@ export function valuesOf(
   // Only JSON and MessagePack can store a version. Values without one count as version 1 later.
   const isImplicit = isAbsent(declared.version);
   if (format === undefined && isImplicit && isAbsent(migrations))
-    return new SubspaceValues(codec, undefined, undefined);
+    return new SubspaceValues(prefix, codec, undefined, undefined);
   const steps = migrationsOf({ version, migrations }, isImplicit);
-  return new CollectionValues<unknown, unknown>(declared.value, format?.schema, steps);
+  return new CollectionValues<unknown, unknown>(prefix, declared.value, format?.schema, steps);
 }
 
 /** A collection has other remedies than a subspace: it lacks `output`, and has `writeAs`. */

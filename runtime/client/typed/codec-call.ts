@@ -3,16 +3,15 @@
  * `encode` and `decode`, because it must also pass through an application's codec that wraps them.
  */
 import type { Migrations } from "./migrations.ts";
+import type { Source } from "./origins.ts";
 import type { StandardSchema } from "./schema.ts";
+import type { SchemaRead } from "./stored-objects.ts";
 
 /** What the caller has said of a value that it writes. A plain `put` says nothing. */
 export type Side = "input" | "output";
 
-/** A read whose result lacks some of the stored fields. */
-export interface PartialRead {
-  readonly stored: unknown;
-  readonly value: unknown;
-}
+/** Adds the fields that `schema` does not know to its result `value`, or throws. */
+export type Complete = (schema: StandardSchema, value: unknown) => unknown;
 
 export interface CodecCall {
   /** The codec of the subspace, which may wrap the one with the schema. */
@@ -22,12 +21,21 @@ export interface CodecCall {
   /** Set if the subspace declares a version. */
   readonly migrations: Migrations | undefined;
   readonly side: Side | undefined;
-  /** A write keeps the fields that this read has left out. */
-  readonly replaced: PartialRead | undefined;
+  /** Set for a write that keeps unknown fields. */
+  readonly complete: Complete | undefined;
+  /** Set for a read whose result the program gets. */
+  readonly sourceOf: (() => Source) | undefined;
   /** The codec reports here the version of the bytes, or 0 if they have none. */
   storedVersion: number | undefined;
-  /** The codec reports here a read that has left out fields. */
-  partial: PartialRead | undefined;
+  /** The codec reports here the schema that it has used, and how often it was called. */
+  schema: StandardSchema | undefined;
+  uses: number;
+  /** The codec reports here the value that it was given, or that it has returned. */
+  value: unknown;
+  /** The codec reports here what its schema got and returned, unless a migration came between. */
+  read: SchemaRead | undefined;
+  /** Whether that read has left out fields. */
+  isPartial: boolean;
 }
 
 /** The subspace and the codec may come from two copies of this module. */

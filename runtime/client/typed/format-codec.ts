@@ -6,6 +6,7 @@ import { type CodecCall, currentCall, during } from "./codec-call.ts";
 import type { Codec } from "./codecs.ts";
 import { decodeStored, type Format, recordedValue } from "./envelope.ts";
 import { versionText } from "./migrations.ts";
+import { withOrigins } from "./origins.ts";
 import { NEEDS_OUTPUT, UPGRADE } from "./remedies.ts";
 import { type StandardSchema, validated } from "./schema.ts";
 import { readCurrent, readOlder, readUnversioned } from "./schema-reads.ts";
@@ -42,7 +43,7 @@ export function formatCodec<Value, Input>(
     const header = headerOf((call.storedVersion = call.migrations.version));
     if (output === undefined) return format.encode(value, header);
     const result = transformed(schema ?? output, output, call, value);
-    return encodeVersioned(format, header, output, result, call.replaced);
+    return encodeVersioned(format, header, output, result, call.complete);
   }
 
   function decode(bytes: Uint8Array, call: CodecCall | undefined): unknown {
@@ -64,15 +65,26 @@ export function formatCodec<Value, Input>(
       : readOlder(format, body, version, schema, call);
   }
 
+  function report(call: CodecCall, value: unknown): void {
+    call.schema = outputIn(call) ?? schema;
+    call.uses += 1;
+    call.value = value;
+  }
+
   // A transform or a migration may use a codec for purposes of its own.
   const codec: Codec<Value, Input> = {
     encode(value) {
       const call = currentCall();
+      if (call !== undefined) report(call, value);
       return during(undefined, () => encode(value, call));
     },
     decode(bytes) {
       const call = currentCall();
-      return during(undefined, () => decode(bytes, call)) as Value;
+      if (call === undefined) return decode(bytes, call) as Value;
+      const value = during(undefined, () => decode(bytes, call));
+      report(call, value);
+      if (!call.isPartial || call.sourceOf === undefined) return value as Value;
+      return withOrigins({ stored: call.read!.stored, value }, call.sourceOf()) as Value;
     },
   };
   formatCodecs.set(codec, { schema });

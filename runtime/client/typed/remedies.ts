@@ -13,3 +13,8 @@ export const NEEDS_OUTPUT: string =
   "a subspace with a version and a schema needs `output`, the schema of its stored values. If " +
   "`value` transforms nothing, pass the same schema as both. If `version` is a field of your " +
   "own, remove it";
+
+/** For an object with unknown fields that a program puts where they cannot go. */
+export const OTHER_PLACE: string =
+  "To store only the fields that the program sees, put structuredClone(value). To take the " +
+  "others along, add them to both schemas";

@@ -1,18 +1,23 @@
 /**
- * A subspace's put that carries unknown fields over needs the value that it replaces. If it must
- * read that first, the transaction's later calls for the key wait for it, and so keep their order.
+ * A subspace's put with a schema needs the value that it replaces, to keep its unknown fields. If
+ * it must read that first, the transaction's later calls for the key wait for it, and so keep their
+ * order.
  */
 import { EMPTY_KEY, type Key, keyFromBytes } from "../../../engine/base/bytes.ts";
 import { stepOptions } from "../../../engine/client/collections/batches.ts";
 import type { ReadObserver } from "../../../engine/client/collections/read-observer.ts";
+import type { Completion } from "../../../engine/client/collections/schema.ts";
 import { internalsOf } from "../../../engine/client/collections/targets.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
 import type { TransactionInternals } from "../../../engine/client/txn/internals.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
-import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import {
+  type RetryOptions,
+  type TxnClient,
+  withoutExpiry,
+} from "../../../engine/client/txn/txn-client.ts";
 import { valueOf } from "../../../engine/client/writes/buffer.ts";
 import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
-import { hadPartialRead } from "./partial-reads.ts";
 import { INTERNALS } from "../../../engine/client/reads/internals.ts";
 
 type Target = Transaction | TxnClient;
@@ -31,7 +36,7 @@ interface State {
   /** Undefined for a program's wrapper, whose values may differ from the buffered ones. */
   readonly internals: TransactionInternals | undefined;
   /** A value holds until the transaction writes its key. */
-  readonly remembered: Map<Key, Uint8Array>;
+  readonly remembered: Map<Key, Uint8Array | undefined>;
   rememberedBytes: number;
   /** The writes that have not yet ended. */
   readonly running: Queues;
@@ -42,26 +47,43 @@ interface State {
 const states = new WeakMap<object, State>();
 
 /** Notes the result of a read of `from`, if that is a transaction. */
-export function remember(from: object, key: Key, bytes: Uint8Array): void {
+export function remember(from: object, key: Uint8Array | Key, bytes: Uint8Array | undefined): void {
   if (!("commit" in from)) return;
   const state = stateOf(from);
   if (state.remembered.size === MAX_REMEMBERED || state.rememberedBytes > MAX_REMEMBERED_BYTES) {
     state.remembered.clear();
     state.rememberedBytes = 0;
   }
-  state.remembered.set(key, bytes);
-  state.rememberedBytes += bytes.length;
+  state.remembered.set(typeof key === "string" ? key : keyFromBytes(key), bytes);
+  state.rememberedBytes += bytes?.length ?? 0;
 }
 
-/** Puts what `valueFor` makes of the value that it replaces. */
+/** Puts what `complete` makes of the value that it replaces. */
 export function replace(
+  to: Target,
+  key: Uint8Array,
+  options: RetryOptions & PutOptions,
+  complete: Completion,
+  bytes: Uint8Array,
+): Promise<void> {
+  if (!("transaction" in to)) return replaceIn(to, key, options, complete);
+  const alone = (): Promise<void> =>
+    to.transaction((t) => replaceIn(t, key, options, complete), withoutExpiry(options));
+  if (unlessWrapped(to) !== undefined) return alone();
+  // The transactions of a program's wrapper may bypass what its `put` does.
+  return to
+    .get(key, stepOptions(options))
+    .then((old) => (complete(old, to) === bytes ? to.put(key, bytes, options) : alone()));
+}
+
+function replaceIn(
   t: Target,
   key: Uint8Array,
   options: PutOptions,
-  valueFor: (old: Uint8Array | undefined) => Uint8Array,
+  complete: Completion,
 ): Promise<void> {
   const [state, packed] = [stateOf(t), keyFromBytes(key)];
-  const put = (old: Uint8Array | undefined): Promise<void> => t.put(key, valueFor(old), options);
+  const put = (old: Uint8Array | undefined): Promise<void> => t.put(key, complete(old, t), options);
   if (writesAtOnce(state, packed)) {
     const { buffer } = state.internals!;
     if (buffer.overrides(packed)) return put(valueOf(buffer.get(packed)!));
@@ -74,9 +96,14 @@ export function replace(
   });
 }
 
-/** For the other writes of a key. */
-export function inOrder(to: Target, key: Uint8Array, write: () => Promise<void>): Promise<void> {
-  if (!(hadPartialRead(key) || hasDelayedCalls(to)) || !("commit" in to)) return write();
+/** For the other writes of a key. Only in a subspace that `mayReplace` can a later put read it. */
+export function inOrder(
+  to: Target,
+  key: Uint8Array,
+  mayReplace: boolean,
+  write: () => Promise<void>,
+): Promise<void> {
+  if (!(mayReplace || hasDelayedCalls(to)) || !("commit" in to)) return write();
   const [state, packed] = [stateOf(to), keyFromBytes(key)];
   return writesAtOnce(state, packed) ? write() : queuedWrite(state, packed, write);
 }

@@ -4,7 +4,7 @@
  * other content, the read fails: the field would be transformed or computed a second time.
  */
 import { pack } from "./built-ins.ts";
-import type { CodecCall, PartialRead } from "./codec-call.ts";
+import type { CodecCall } from "./codec-call.ts";
 import {
   decodeStored,
   finalFieldsOf,
@@ -37,10 +37,10 @@ import {
   type StandardSchema,
 } from "./schema.ts";
 import { traitsOf } from "./schema-traits.ts";
-import { leavesOutFields } from "./unknown-fields.ts";
+import { leavesOutFields, type SchemaRead } from "./stored-objects.ts";
 
 /** `stored` is as it was before the schema ran. */
-interface Read extends PartialRead {
+interface Read extends SchemaRead {
   readonly issues: readonly Issue[] | undefined;
   /** The schema's trait `replacesValues`. */
   readonly mayReplace: boolean;
@@ -57,6 +57,7 @@ export function readUnversioned(
   const decoded = decodeStored(format, body);
   const reader = (decoded.notes?.output && output) ?? schema;
   const read = readOf(reader, recordedValue(decoded), decoded);
+  if (call !== undefined) call.read = read;
   if (read.issues !== undefined) {
     const isTransformed = reader !== schema || finalFieldsOf(decoded).length > 0;
     if (!isTransformed) throw errorOf(read.issues);
@@ -83,7 +84,7 @@ export function readCurrent(
   const { output } = call;
   const stored = recordedValue(decodeStored(format, body));
   if (output === undefined) return stored;
-  const read = readOf(output, stored, undefined);
+  const read = (call.read = readOf(output, stored, undefined));
   if (read.issues !== undefined)
     throw rejected(read.issues, version, "raise `version`, and add a migration");
   refuseChange(changedField(output, read, false));
@@ -108,12 +109,13 @@ export function readOlder(
   const converted = migrate(steps, recordedValue(decoded));
   if (output === undefined) return converted;
   const read = readOf(output, converted, decoded);
+  // A program that declares a version removes the unknown fields of earlier ones on purpose.
+  if (steps.length === 0 && migrations!.isImplicit) call.read = read;
   if (read.issues !== undefined) throw rejected(read.issues, version, "convert it in `migrations`");
   refuseChange(changedField(output, read, true));
   if (steps.length > 0) return read.value;
   if (schema === output) refuseChange(changedResult(output, read, decoded));
   if (mayBeInput && schema !== undefined && schema !== output) refuseInput(schema, read.stored);
-  // A program that declares a version removes fields on purpose.
   if (migrations!.isImplicit) isPartial(read, call);
   return read.value;
 }
@@ -153,8 +155,7 @@ function withNumbers(stored: unknown, issues: readonly Issue[]): unknown {
 /** Whether the read has left out stored fields, which it then reports to the subspace. */
 function isPartial(read: Read, call: CodecCall | undefined): boolean {
   if (call === undefined || !leavesOutFields(read.stored, read.value)) return false;
-  call.partial = read;
-  return true;
+  return (call.isPartial = true);
 }
 
 /**

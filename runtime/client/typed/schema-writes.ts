@@ -4,7 +4,7 @@
  */
 import { isPackable, pack, type Packed } from "./built-ins.ts";
 import { fieldFromClock } from "./clock-fields.ts";
-import type { CodecCall, PartialRead } from "./codec-call.ts";
+import type { CodecCall, Complete } from "./codec-call.ts";
 import { decodeStored, encodeEnvelope, type Format, isNative, recordedValue } from "./envelope.ts";
 import { fieldSchemas, reproducesChanged } from "./field-schemas.ts";
 import {
@@ -19,7 +19,6 @@ import {
 import { DECLARE_VERSION, MOVE_TRANSFORMS } from "./remedies.ts";
 import { errorOf, gives, reproduces, resultOf, type StandardSchema, validated } from "./schema.ts";
 import { traitsOf } from "./schema-traits.ts";
-import { withUnknownFields } from "./unknown-fields.ts";
 import { withHeader } from "./version-header.ts";
 
 /** What a schema has made of a given value. */
@@ -38,11 +37,11 @@ export function encodeVersioned(
   header: string,
   output: StandardSchema,
   given: unknown,
-  replaced: PartialRead | undefined,
+  complete: Complete | undefined,
 ): Uint8Array {
   const write = writeOf(output, given, MOVE_TRANSFORMS);
   const { value, changed } = write;
-  if (replaced === undefined) {
+  if (complete === undefined) {
     const packed = pack(value, { keepsUndefined: true, nativeTypes: format.nativeTypes });
     if (isKnownToReadBack(write, packed)) {
       const { value: content, types } = isComplete(format, packed)
@@ -52,7 +51,7 @@ export function encodeVersioned(
     }
     if (changed?.length === 0 && isPlainData(value)) return format.encode(value, header);
   }
-  const content = withUnknownFields(output, replaced, value);
+  const content = complete?.(output, value) ?? value;
   return withHeader(header, firstToReadBack(format, write, [withTypes(format, content, true)]));
 }
 
@@ -67,26 +66,26 @@ export function encodeUnversioned(
   given: unknown,
   call: CodecCall | undefined,
 ): Uint8Array {
-  const { side, replaced } = call ?? {};
+  const { side, complete } = call ?? {};
   if (side !== undefined && output !== undefined) {
     const input = side === "input" && schema !== output ? checkedInput(schema, given) : given;
     const write = writeOf(output, input, DECLARE_VERSION);
     if (side === "output" && schema !== output) refuseTransform(schema, write.value);
-    return encodeMarked(format, write, replaced);
+    return encodeMarked(format, write, complete);
   }
   const write = writeOf(schema, given, DECLARE_VERSION);
   const { value, changed } = write;
   if (side === "output" && (changed ?? differences(given, value)).length > 0)
     refuseTransform(schema, given);
-  const content = withUnknownFields(schema, replaced, value);
+  const content = complete?.(schema, value) ?? value;
   const packed = pack(content, { nativeTypes: format.nativeTypes });
-  if (replaced === undefined && isComplete(format, packed) && isKnownToReadBack(write, packed))
+  if (complete === undefined && isComplete(format, packed) && isKnownToReadBack(write, packed))
     return format.encodeExact(packed.value, restoresTypes(write, packed) ? [] : packed.types);
   // The trial would not show that an unknown field loses its type.
   const bytes = firstToReadBack(
     format,
     write,
-    plainestFirst(format, schema, content, packed, replaced === undefined),
+    plainestFirst(format, schema, content, packed, complete === undefined),
   );
   // The trial has run the schema on the stored form, and a caller passes the value itself.
   if (changed?.length !== 0 && !isPlainData(value)) refuseTransform(schema, value);
@@ -128,15 +127,15 @@ function refuseTransform(schema: StandardSchema, value: unknown, isExact: boolea
 }
 
 /** The note `output` lets a read check the value with that schema alone. */
-function encodeMarked(format: Format, write: Write, replaced: PartialRead | undefined): Uint8Array {
-  const content = withUnknownFields(write.schema, replaced, write.value);
+function encodeMarked(format: Format, write: Write, complete: Complete | undefined): Uint8Array {
+  const content = complete?.(write.schema, write.value) ?? write.value;
   const { nativeTypes } = format;
   const encode = ({ value, types }: Packed): Uint8Array =>
     encodeEnvelope(format, value, { types, output: {} });
   const packed = pack(content, { nativeTypes });
-  if (replaced === undefined && isKnownToReadBack(write, packed)) return encode(packed);
-  const complete = packed.omitsFields ? [pack(content, { nativeTypes, keepsUndefined: true })] : [];
-  return firstToReadBack(format, write, [packed, ...complete].map(encode));
+  if (complete === undefined && isKnownToReadBack(write, packed)) return encode(packed);
+  const whole = packed.omitsFields ? [pack(content, { nativeTypes, keepsUndefined: true })] : [];
+  return firstToReadBack(format, write, [packed, ...whole].map(encode));
 }
 
 /** False if the value must be packed again: an envelope has text also for the native types. */

@@ -37,8 +37,15 @@ export class SubspaceReads<Key, Value> {
   readonly #format: TupleFormat;
   readonly #values: SubspaceValues<Value, any>;
   readonly #observerOf: ObserverOf | undefined;
+  readonly #onRead: OnRead | undefined;
 
-  constructor(format: TupleFormat, values: SubspaceValues<Value, any>, observerOf?: ObserverOf) {
+  constructor(
+    format: TupleFormat,
+    values: SubspaceValues<Value, any>,
+    observerOf?: ObserverOf,
+    onRead?: OnRead,
+  ) {
+    this.#onRead = onRead;
     this.#observerOf = observerOf;
     Object.defineProperty(this, SUBSPACE_FORMAT, { value: format });
     this.#format = format;
@@ -84,7 +91,8 @@ export class SubspaceReads<Key, Value> {
       reader.getWithCommitTs(packed, options),
     );
     observer?.remember(keyFromBytes(packed), found);
-    return found && { ...found, value: this.#values.decode(packed, found.value, reader) };
+    const value = this.#decodeIfAny(packed, found?.value, reader) as Value;
+    return found && { ...found, value };
   }
 
   /** Whether the key exists. */
@@ -193,19 +201,20 @@ export class SubspaceReads<Key, Value> {
       ...options,
       ...rangeOptionsOf(this.#format, options, WATCH_RULES),
     });
-    return interruptible(this.#decodeEvents(events), () => events.return());
+    return interruptible(this.#decodeEvents(events, client), () => events.return());
   }
 
   async *#decodeEvents(
     events: AsyncIterable<WatchEvent>,
+    client: TxnClient,
   ): AsyncGenerator<SubspaceEvent<Key, Value>, void, undefined> {
     for await (const event of events) {
       const changes = event.changes.map(({ key, value, previous, expiresAtMs }) =>
         withExpiry(
           {
             key: this.#keyOf(keyFromBytes(key)),
-            value: this.#decodeIfAny(key, value),
-            previous: this.#decodePrevious(key, previous),
+            value: this.#decodeIfAny(key, value, client),
+            previous: this.#decodePrevious(key, previous, client),
             deleted: value === undefined,
           },
           expiresAtMs,
@@ -221,7 +230,7 @@ export class SubspaceReads<Key, Value> {
     expiresAtMs: number | undefined,
     from: object,
   ): Entry<Key, Value> {
-    const entry = { key: this.#keyOf(key), value: this.#values.decode(key, bytes, from) };
+    const entry = { key: this.#keyOf(key), value: this.#decodeIfAny(key, bytes, from) as Value };
     return withExpiry(entry, expiresAtMs);
   }
 
@@ -234,21 +243,28 @@ export class SubspaceReads<Key, Value> {
   #decodeIfAny(
     key: Uint8Array | Packed,
     bytes: Uint8Array | undefined,
-    from?: object,
+    from: object,
   ): Value | undefined {
+    this.#onRead?.(from, key, bytes);
     return bytes === undefined ? undefined : this.#values.decode(key, bytes, from);
   }
 
   /** The change that replaces a value of an old shape is valid, and must be delivered. */
-  #decodePrevious(key: Uint8Array, bytes: Uint8Array | undefined): Value | undefined {
+  #decodePrevious(
+    key: Uint8Array,
+    bytes: Uint8Array | undefined,
+    client: TxnClient,
+  ): Value | undefined {
     try {
-      return this.#decodeIfAny(key, bytes);
+      return this.#decodeIfAny(key, bytes, client);
     } catch {
       return undefined;
     }
   }
 }
 
+/** Gets each result, which is undefined for a key that does not exist. */
+type OnRead = (from: object, key: Uint8Array | Packed, bytes: Uint8Array | undefined) => void;
 type ObserverOf = (reader: object, remembers: boolean) => ReadObserver | undefined;
 
 const inTurn = <T>(

@@ -2,23 +2,20 @@
 import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { isAbsent, isObject, misuse } from "../../../engine/client/arguments.ts";
 import { keyMisuse } from "../../../engine/client/collections/errors.ts";
+import type { EncodedRecord } from "../../../engine/client/collections/schema.ts";
+import { connectionOf } from "../../../engine/client/connection.ts";
 import { ClientError } from "../../../engine/client/errors.ts";
-import { type CodecCall, during, type PartialRead, type Side } from "./codec-call.ts";
+import { carryOver, type Write } from "./carry-over.ts";
+import { type CodecCall, type Complete, during, type Side } from "./codec-call.ts";
 import { type Codec, codecs } from "./codecs.ts";
 import { formatCodecOf } from "./format-codec.ts";
 import type { Migrations } from "./migrations.ts";
-import { hadPartialRead, notePartialRead } from "./partial-reads.ts";
-import { NEEDS_OUTPUT } from "./remedies.ts";
-import { remember } from "./replacing.ts";
+import { mayHaveOrigins, type Recognised, recognisedIn, type Source } from "./origins.ts";
+import { SYMBOL_NAME } from "./origins.ts";
+import { NEEDS_OUTPUT, OTHER_PLACE } from "./remedies.ts";
 import { isBytesCodec, isSchema, reproduces, type StandardSchema, validated } from "./schema.ts";
+import { traitsOf } from "./schema-traits.ts";
 import { versionOf } from "./version-header.ts";
-
-/** Where the result of a read comes from, if it lacks stored fields. */
-interface Source {
-  readonly key: Key;
-  readonly bytes: Uint8Array;
-  readonly values: SubspaceValues<any, any>;
-}
 
 const REFUSED = "cannot be given this value";
 const NEEDS_FORMAT =
@@ -26,19 +23,17 @@ const NEEDS_FORMAT =
   "each value through one";
 const WITHOUT_FORMAT: readonly object[] = [codecs.text, codecs.bytes, codecs.none];
 
-const sources = new WeakMap<object, Source>();
-
 export const codecOf = <Value, Input>(
   given: Codec<Value, Input> | StandardSchema<Input, Value>,
 ): Codec<Value, Input> =>
   isSchema(given) && !isBytesCodec(given) ? codecs.json(given) : (given as Codec<Value, Input>);
 
 export class SubspaceValues<Value, Input> {
+  /** A codec of the program may hide a schema. */
+  readonly mayHaveSchema: boolean;
+  readonly #prefix: Key;
   readonly #codec: Codec<Value, Input>;
   readonly #isWrapped: boolean;
-  readonly #mayHaveSchema: boolean;
-  /** The schema of its reads, or the codec that hides it. Several subspaces may have the same. */
-  readonly #reader: object;
   readonly #output: StandardSchema | undefined;
   readonly #migrations: Migrations | undefined;
   /**
@@ -48,6 +43,7 @@ export class SubspaceValues<Value, Input> {
   #hasReadVersion = false;
 
   constructor(
+    prefix: Key,
     given: Codec<Value, Input> | StandardSchema<Input, Value>,
     output: StandardSchema | undefined,
     migrations: Migrations | undefined,
@@ -59,10 +55,10 @@ export class SubspaceValues<Value, Input> {
     const format = formatCodecOf(codec);
     this.#codec = codec;
     this.#isWrapped = format === undefined;
-    this.#mayHaveSchema = format
+    this.mayHaveSchema = format
       ? !isAbsent(output ?? format.schema)
       : !WITHOUT_FORMAT.includes(codec);
-    this.#reader = output ?? format?.schema ?? given;
+    this.#prefix = prefix;
     this.#output = output ?? undefined;
     this.#migrations = migrations;
     if (migrations === undefined) return;
@@ -71,91 +67,82 @@ export class SubspaceValues<Value, Input> {
     if (WITHOUT_FORMAT.includes(codec)) throw new ClientError("misuse", NEEDS_FORMAT);
   }
 
-  /** If `value` is what a read of another key has returned, its unknown fields move with it. */
-  encode(key: Uint8Array, value: Input | Value, side: Side | undefined): Uint8Array {
-    try {
-      const source = this.#sourceOf(value);
-      const hasMoved = source !== undefined && source.key !== keyFromBytes(key);
-      const moved = hasMoved ? source.values.#read(source.bytes).partial : undefined;
-      return this.#encode(value, side, moved);
-    } catch (error) {
-      throw this.failure(key, REFUSED, error);
-    }
+  /** The value's bytes, and how to add the fields that its schema does not know. */
+  encode(key: Uint8Array, value: Input | Value, side: Side | undefined): EncodedRecord {
+    const failing = <T>(step: () => T): T => {
+      try {
+        return step();
+      } catch (error) {
+        const failure = this.failure(key, REFUSED, error);
+        // Zod's records reject a symbol among their keys.
+        if (failure.message.includes(`Symbol(${SYMBOL_NAME})`))
+          failure.message += `. A read has left out fields of that object. ${OTHER_PLACE}`;
+        throw failure;
+      }
+    };
+    const call = this.#callOf(side);
+    const bytes = failing(() => this.#encode(call, value));
+    const recognised = mayHaveOrigins(call.value)
+      ? failing(() => this.#recognisedIn(call, bytes))
+      : [];
+    const keepsFields = call.schema !== undefined && isObject(call.value);
+    if (!keepsFields && recognised.length === 0) return { bytes, complete: undefined };
+    const write: Write = {
+      prefix: this.#prefix,
+      version: this.#migrations?.version,
+      key: keyFromBytes(key),
+      hasSchema: keepsFields,
+      bytes,
+      recognised,
+      read: (stored) => this.#tryRead(stored),
+      encodeWith: (complete) => this.#encodeAgain(bytes, side, complete),
+    };
+    return { bytes, complete: (old, t) => failing(() => carryOver(write, old, t)) };
   }
 
   /** `from` is the transaction, snapshot or client of the read. */
   decode(key: Uint8Array | Key, bytes: Uint8Array, from?: object): Value {
-    const call = this.#callOf(undefined, undefined);
-    const value = this.#decodeKey(key, call, bytes);
-    if (call.partial === undefined && !this.mayErase(key)) return value;
-    const packed = typeof key === "string" ? key : keyFromBytes(key);
-    if (from !== undefined) remember(from, packed, bytes);
-    if (call.partial === undefined) return value;
-    notePartialRead(packed);
-    if (isObject(value)) sources.set(value, { key: packed, bytes, values: this });
-    return value;
+    const sourceOf = (): Source => ({
+      prefix: this.#prefix,
+      version: this.#migrations?.version,
+      connection: from && connectionOf(from),
+      key: typeof key === "string" ? key : keyFromBytes(key),
+      bytes,
+      read: () => this.#tryRead(bytes).call.read!,
+    });
+    return this.#decodeKey(key, this.#callOf(undefined, undefined, sourceOf), bytes);
   }
 
   /** Whether a read migrates the value. A program's own codec may hide the stored version. */
   isOld(key: Key, bytes: Uint8Array): boolean {
     const { version = 1, steps } = this.#migrations ?? {};
     if (versionOf(bytes) === version) return false;
-    const call = this.#callOf(undefined, undefined);
+    const call = this.#callOf(undefined);
     this.#decodeKey(key, call, bytes);
     return (call.storedVersion ?? version) < version && (steps?.size ?? 0) > 0;
-  }
-
-  /** Whether the stored value may have fields that the schema does not know. */
-  mayErase(key: Uint8Array | Key): boolean {
-    return this.#mayHaveSchema && hadPartialRead(key);
-  }
-
-  /** Adds the fields of `old` that the schema does not know to `bytes`, which `encode` has made. */
-  carryOver(
-    key: Uint8Array,
-    old: Uint8Array,
-    bytes: Uint8Array,
-    side: Side | undefined,
-  ): Uint8Array {
-    try {
-      const { partial } = this.#read(old);
-      if (partial === undefined) return bytes;
-      const next = this.#read(bytes);
-      // A value that has moved here has brought its own fields.
-      if (next.partial !== undefined) return bytes;
-      return this.#encode(next.value, side && "output", partial);
-    } catch (error) {
-      throw this.failure(key, REFUSED, error);
-    }
-  }
-
-  /** What the read of `bytes` leaves out, if anything. It fails as a write of `key`. */
-  partialReadOf(key: Uint8Array, bytes: Uint8Array): PartialRead | undefined {
-    try {
-      return this.#read(bytes).partial;
-    } catch (error) {
-      throw this.failure(key, REFUSED, error);
-    }
   }
 
   protected failure(key: Uint8Array, problem: string, cause: unknown): ClientError {
     return keyMisuse(key, problem, cause);
   }
 
-  #sourceOf(value: unknown): Source | undefined {
-    const source = isObject(value) ? sources.get(value) : undefined;
-    if (source === undefined || source.values.#reader !== this.#reader) return undefined;
-    const isOwn = source.values.#migrations?.version === this.#migrations?.version;
-    return isOwn ? source : undefined;
+  #recognisedIn({ value, schema }: CodecCall, bytes: Uint8Array): readonly Recognised[] {
+    const mayReorder = schema !== undefined && traitsOf(schema).spansFields;
+    return recognisedIn(value, this.#tryRead(bytes).call.value, mayReorder);
   }
 
-  #encode(value: unknown, side: Side | undefined, replaced: PartialRead | undefined): Uint8Array {
+  #encodeAgain(bytes: Uint8Array, side: Side | undefined, complete: Complete): Uint8Array {
+    const value = this.#decode(this.#callOf(undefined), bytes);
+    return this.#encode(this.#callOf(side && "output", complete), value);
+  }
+
+  #encode(call: CodecCall, value: unknown): Uint8Array {
+    const { side } = call;
     if (this.#hasReadVersion)
       throw new Error("the subspace has read a value with a version: declare that `version`");
     // A codec of JSON or MessagePack applies `output` itself.
     const appliesOutput = this.#isWrapped && this.#migrations === undefined && side === "output";
     const given = appliesOutput && this.#output ? checkedOutput(this.#output, value) : value;
-    const call = this.#callOf(side, replaced);
     const bytes = during(call, () => this.#codec.encode(given as Input));
     // No format reads an empty value, so no migration can ever convert it a second time.
     if (bypassesFormat(call) && bytes.length > 0) throw new Error(NEEDS_FORMAT);
@@ -180,28 +167,30 @@ export class SubspaceValues<Value, Input> {
   }
 
   /** A read on behalf of a write. */
-  #read(bytes: Uint8Array): { readonly value: Value; readonly partial: PartialRead | undefined } {
-    const call = this.#callOf(undefined, undefined);
+  #tryRead(bytes: Uint8Array): ReturnType<Write["read"]> {
+    const call = this.#callOf(undefined);
     try {
-      return { value: this.#decode(call, bytes), partial: call.partial };
+      this.#decode(call, bytes);
+      return { call };
     } catch (error) {
-      const problem = error instanceof Error ? error.message : String(error);
-      const text = "it may erase fields of the stored value, which this program cannot read";
-      throw new Error(`${text} (${problem}). To replace it anyway, delete it first`, {
-        cause: error,
-      });
+      return { call, problem: error instanceof Error ? error.message : String(error) };
     }
   }
 
-  #callOf(side: Side | undefined, replaced: PartialRead | undefined): CodecCall {
+  #callOf(side: Side | undefined, complete?: Complete, sourceOf?: () => Source): CodecCall {
     return {
       codec: this.#codec,
       output: this.#output,
       migrations: this.#migrations,
       side,
-      replaced,
+      complete,
+      sourceOf,
       storedVersion: undefined,
-      partial: undefined,
+      schema: undefined,
+      uses: 0,
+      value: undefined,
+      read: undefined,
+      isPartial: false,
     };
   }
 }

@@ -8,16 +8,12 @@ import { refuseIgnored } from "../../../engine/client/delete-options.ts";
 import { DELETE_RANGE_RULES, isRecord } from "../../../engine/client/options.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { PutOptions } from "../../../engine/client/writes/transaction-options.ts";
-import {
-  type RetryOptions,
-  type TxnClient,
-  withoutExpiry,
-} from "../../../engine/client/txn/txn-client.ts";
+import type { RetryOptions, TxnClient } from "../../../engine/client/txn/txn-client.ts";
 import type { Side } from "./codec-call.ts";
 import { outsideIndexes, refuseCollectionsAmong } from "./collection-guard.ts";
 import type { Codec } from "./codecs.ts";
 import { migrationsOf } from "./migrations.ts";
-import { delayedCalls, inOrder, observerOf, replace } from "./replacing.ts";
+import { delayedCalls, inOrder, observerOf, remember, replace } from "./replacing.ts";
 import type { StandardSchema } from "./schema.ts";
 import { checked, refuseUnknownFields } from "./subspace-mistakes.ts";
 import { rangeOptionsOf } from "./subspace-range.ts";
@@ -61,11 +57,13 @@ export function subspace<Value, Input>(
       arguments[2],
     );
   refuseUnknownFields(types);
-  const values = new SubspaceValues(types.value, types.output, migrationsOf(types));
   const elements = typeof prefix === "string" ? [prefix] : listOf("prefix", prefix);
   if (elements.length === 0)
     misuse("prefix", "a string or an array with at least one element", prefix);
-  return new Subspace(new TupleFormat(elements, types.key), values);
+  const format = new TupleFormat(elements, types.key);
+  const packed = format.packLeading([], "prefix");
+  const values = new SubspaceValues(packed, types.value, types.output, migrationsOf(types));
+  return new Subspace(format, values);
 }
 
 /** Typed access to the keys of one prefix. Made by `subspace`. */
@@ -74,7 +72,7 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
   readonly #values: SubspaceValues<Value, Input>;
 
   constructor(format: TupleFormat, values: SubspaceValues<Value, Input>) {
-    super(format, values, observerOf);
+    super(format, values, observerOf, values.mayHaveSchema ? remember : undefined);
     this.#format = format;
     this.#values = values;
   }
@@ -149,7 +147,7 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
   async delete(to: Transaction | TxnClient, key: Key, options: RetryOptions = {}): Promise<void> {
     const packed = this.pack(key);
     await outsideIndexes(checked(to, "delete"), packed, options, () =>
-      inOrder(to, packed, () => to.delete(packed, options)),
+      inOrder(to, packed, this.#values.mayHaveSchema, () => to.delete(packed, options)),
     );
   }
 
@@ -191,9 +189,10 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
   ): Promise<void> {
     checked(to, "insert");
     const packed = this.pack(key);
-    const bytes = this.#values.encode(packed, value, side);
+    const encoded = this.#values.encode(packed, value, side);
+    const bytes = encoded.complete?.(undefined, to) ?? encoded.bytes;
     return outsideIndexes(to, packed, options, () =>
-      inOrder(to, packed, () => to.insert(packed, bytes, options)),
+      inOrder(to, packed, this.#values.mayHaveSchema, () => to.insert(packed, bytes, options)),
     );
   }
 
@@ -206,17 +205,11 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
   ): Promise<void> {
     checked(to, "put");
     const packed = this.pack(key);
-    const bytes = this.#values.encode(packed, value, side);
-    if (!this.#values.mayErase(packed))
-      return outsideIndexes(to, packed, options, () =>
-        inOrder(to, packed, () => to.put(packed, bytes, options)),
-      );
-    const carryOver = (t: Transaction | TxnClient): Promise<void> =>
-      replace(t, packed, options, (old) =>
-        old === undefined ? bytes : this.#values.carryOver(packed, old, bytes, side),
-      );
+    const { bytes, complete } = this.#values.encode(packed, value, side);
     return outsideIndexes(to, packed, options, () =>
-      "transaction" in to ? to.transaction(carryOver, withoutExpiry(options)) : carryOver(to),
+      complete === undefined
+        ? inOrder(to, packed, this.#values.mayHaveSchema, () => to.put(packed, bytes, options))
+        : replace(to, packed, options, complete, bytes),
     );
   }
 }

@@ -1,206 +1,263 @@
 /**
  * Most schemas leave out the stored fields that they do not know, such as those that a later
- * release of the program has added. A write carries them over from the value that it replaces. It
- * fails if it cannot tell which object of the new value they belong to.
+ * release of the program has added. A write gives each object its own unknown fields back:
+ *
+ * 1. An object that a read has returned, or a spread copy of it, has those of its origin
+ *    (`origins.ts`), wherever it is now.
+ * 2. A new record has the top-level ones of the record that it replaces.
+ * 3. Any other new object has those of an object at its place that looks the same.
+ *
+ * If a new object may be a changed or moved one that had unknown fields, the write is refused.
  */
+import { equalBytes, type Key } from "../../../engine/base/bytes.ts";
 import { pack } from "./built-ins.ts";
-import type { PartialRead } from "./codec-call.ts";
-import {
-  contentOf,
-  copyOf,
-  define,
-  isPlain,
-  isSame,
-  type Path,
-  pathText,
-  tagOf,
-} from "./fields.ts";
+import { copyOf, define, fieldAt, isPlain, isSame, type Path, pathText, tagOf } from "./fields.ts";
+import type { Origin, Recognised, Source } from "./origins.ts";
 import { accepts, isSchema, type StandardSchema } from "./schema.ts";
-import { childrenOf, optionsOf } from "./schema-structure.ts";
+import { optionsOf } from "./schema-structure.ts";
+import { fieldsOf, firstUnknown, isObject, itemsOf, listLike } from "./stored-objects.ts";
+import { partsOf, type SchemaRead, unknownNames } from "./stored-objects.ts";
 
-type Fields = Readonly<Record<string, unknown>>;
-
-/** One object or list, as it is stored, as the read has returned it, and as it is now written. */
-interface Versions<T> {
-  readonly stored: T;
-  readonly known: T;
-  readonly next: T;
+/** The value that a write replaces. */
+export interface Replaced extends SchemaRead {
+  readonly key: Key;
+  readonly bytes: Uint8Array;
+  /** The transaction has moved it here from another key, so it is no later state of this record. */
+  readonly hasArrived: boolean;
 }
 
-/** Where it lies. The schema is undefined if its structure is not known. */
-interface Place {
-  readonly path: Path;
-  readonly schema: StandardSchema | undefined;
+/** A recognised object of the write, with the stored objects that it stands for. */
+interface Claim {
+  readonly reads: readonly SchemaRead[];
+  readonly names: readonly string[];
 }
 
-/** Whether `value`, which a schema has made of `stored`, lacks a field or an item of that. */
-export const leavesOutFields = (stored: unknown, value: unknown): boolean =>
-  firstUnknown(stored, value) !== undefined;
+const REPLACES = "a new object takes the place of the one that has it";
+const AMBIGUOUS =
+  "To keep it, change the object that a read has returned, or a copy such as { ...object }. " +
+  "To remove it, delete the record before the put";
 
-/** `value` with the fields that the read of the replaced value has left out. */
+/** `next` with the unknown fields of its objects. `next` is a result of `schema`. */
 export function withUnknownFields(
   schema: StandardSchema,
-  replaced: PartialRead | undefined,
-  value: unknown,
+  next: unknown,
+  recognised: readonly Recognised[],
+  replaced: Replaced | undefined,
 ): unknown {
-  if (replaced === undefined) return value;
-  return merged(
-    { stored: replaced.stored, known: replaced.value, next: value },
-    { path: [], schema },
-  );
+  const merge = new Merge(recognised, replaced);
+  const isNew = !recognised.some(({ path }) => path.length === 0);
+  const [unknown] = isNew && replaced && isObject(next) ? unknownNames(replaced) : [];
+  if (unknown !== undefined && optionOf(schema, next) !== optionOf(schema, replaced!.value))
+    throw ambiguous([unknown], "the new record is of another option of the union");
+  const content = merge.merged(next, replaced, []);
+  if (isNew || recognised[0]!.origins.some(({ source }) => source.key === replaced?.key))
+    merge.refuseMoved(replaced);
+  return content;
 }
 
-/** The error of a write that would erase what the read has left out. */
-export function erasure({ stored, value }: PartialRead, why: string, path: Path = []): Error {
-  const field = JSON.stringify(pathText([...path, ...firstUnknown(stored, value)!]));
-  return new Error(
-    `it would erase the stored field ${field}, which the schema does not know, because ${why}. ` +
-      "Upgrade this program, or add the field to the schema. To remove the field on purpose, " +
-      "raise `version`",
-  );
-}
+export const fieldText = (path: Path): string =>
+  `the stored field ${JSON.stringify(pathText(path))}, which the schema does not know`;
 
-function firstUnknown(stored: unknown, value: unknown): Path | undefined {
-  if (stored === value || !isObject(stored) || !isObject(value)) return undefined;
-  if (isPlain(stored)) {
-    const known = fieldsOf(value);
-    if (known === undefined) return undefined;
-    for (const name in stored) {
-      const field = stored[name];
-      if (!Object.hasOwn(known, name)) {
-        if (field !== undefined && Object.hasOwn(stored, name)) return [name];
-      } else if (isObject(field)) {
-        const path = firstUnknown(field, known[name]);
-        if (path !== undefined) return [name, ...path];
+class Merge {
+  /** By the path in the written value, as JSON. */
+  readonly #claims = new Map<string, Claim>();
+  /** The stored objects that recognised ones stand for. */
+  readonly #claimed = new Set<unknown>();
+  /** The stored objects that new ones continue. */
+  readonly #kept = new Set<unknown>();
+  /** The new objects that have no stored one at their place. */
+  readonly #added: object[] = [];
+  readonly #replaced: Replaced | undefined;
+  readonly #sources = new Map<Source, SchemaRead>();
+  readonly #parts = new Map<SchemaRead, Map<Path[number], SchemaRead>>();
+  /** The objects of the replaced value by their known content. It is made when it is needed. */
+  #byContent: Map<string, SchemaRead[]> | undefined;
+
+  constructor(recognised: readonly Recognised[], replaced: Replaced | undefined) {
+    this.#replaced = replaced;
+    for (const { path, origins, names } of recognised) {
+      const reads = origins.map((origin) => this.#resolve(origin));
+      for (const { stored } of reads) this.#claimed.add(stored);
+      this.#claims.set(JSON.stringify(path), { reads, names });
+    }
+  }
+
+  /** `old` is the stored object that was at the place of `next`. */
+  merged(next: unknown, old: SchemaRead | undefined, path: Path): unknown {
+    // Whoever removes an object removes all its fields.
+    if (!isObject(next)) return next;
+    const claim = this.#claims.get(JSON.stringify(path));
+    const before = claim === undefined ? this.#predecessor(next, old, path) : undefined;
+    const reads = claim?.reads ?? (before ? [before] : []);
+    const items = itemsOf(next);
+    if (items !== undefined) return this.#mergedList(next, items, reads.at(-1), path);
+    const fields = fieldsOf(next);
+    if (fields === undefined) return next;
+    if (reads.length === 0) this.#added.push(fields);
+    const result = { ...fields };
+    let isChanged = false;
+    for (const [name, field] of Object.entries(fields)) {
+      if (!isObject(field)) continue;
+      const part = reads.map((read) => this.#partsOf(read).get(name)).findLast(Boolean);
+      define(result, name, this.merged(field, part, [...path, name]));
+      isChanged ||= result[name] !== field;
+    }
+    for (const read of reads)
+      for (const name of unknownNames(read) as string[]) {
+        // The schema of this write may know more than that of the read.
+        if (Object.hasOwn(fields, name) && (claim?.names.includes(name) ?? true)) continue;
+        define(result, name, fieldAt(read.stored, [name]));
+        isChanged = true;
       }
-    }
-    return undefined;
+    return isChanged ? result : next;
   }
-  const items = itemsOf(stored);
-  const kept = items && itemsOf(value);
-  if (items === undefined || kept === undefined) return undefined;
-  for (let i = 0; i < items.length; i++) {
-    const path = i < kept.length ? firstUnknown(items[i], kept[i]) : [];
-    if (path !== undefined) return [i, ...path];
-  }
-  return undefined;
-}
 
-function merged({ stored, known, next }: Versions<unknown>, place: Place): unknown {
-  // Whoever removes an object removes all its fields.
-  if (!isObject(next) || !leavesOutFields(stored, known)) return next;
-  const refuse = (why: string): never => {
-    throw erasure({ stored, value: known }, why, place.path);
-  };
-  const union = place.schema && optionsOf(place.schema);
-  const optionOf = (value: unknown): StandardSchema | undefined =>
-    union?.find((option) => isSchema(option) && accepts(option, copyOf(value)));
-  const schema = union ? optionOf(known) : place.schema;
-  if (union && schema !== optionOf(next)) refuse("the write chooses another option of a union");
-  const inner = { path: place.path, schema };
-  if (isPlain(stored)) {
-    const fields = fieldsOf(next) ?? refuse("the write replaces its object");
-    return mergedFields({ stored, known: fieldsOf(known as object)!, next: fields }, inner);
-  }
-  const lists = {
-    stored: itemsOf(stored as object)!,
-    known: itemsOf(known as object)!,
-    next: itemsOf(next) ?? refuse("the write replaces its list"),
-  };
-  const tag = tagOf(next);
-  const items =
-    mergedItems(lists, tag === "Map", inner) ?? refuse("the write changes its item of a list");
-  return tag === "Set" ? new Set(items) : tag === "Map" ? new Map(items as []) : items;
-}
-
-function mergedFields({ stored, known, next }: Versions<Fields>, place: Place): Fields {
-  const result = { ...next };
-  for (const [name, field] of Object.entries(stored)) {
-    if (!Object.hasOwn(known, name)) {
-      if (!Object.hasOwn(next, name) && field !== undefined) define(result, name, field);
-    } else if (Object.hasOwn(next, name)) {
-      const versions = { stored: field, known: known[name], next: next[name] };
-      define(result, name, merged(versions, placeOf(place, name)));
+  /** Throws if an object with unknown fields is gone, and one that looks the same is new. */
+  refuseMoved(replaced: SchemaRead | undefined): void {
+    if (replaced === undefined || this.#added.length === 0) return;
+    const added = new Set(this.#added.map(contentId));
+    for (const [path, read] of this.#objectsIn(replaced)) {
+      if (this.#claimed.has(read.stored) || this.#kept.has(read.stored)) continue;
+      const [name] = unknownNames(read);
+      if (name !== undefined && added.has(contentId(read.value)))
+        throw ambiguous(
+          [...path, name],
+          "the object that has it is gone, and a new one looks the same",
+        );
     }
   }
-  return result;
-}
 
-/**
- * An item keeps its unknown fields if it is unchanged, or has the same key in a map. Items may be
- * added, moved or removed. Undefined if one with unknown fields may have been changed instead.
- */
-function mergedItems(
-  { stored, known, next }: Versions<readonly unknown[]>,
-  isMap: boolean,
-  place: Place,
-): readonly unknown[] | undefined {
-  const mergedItem = (item: unknown, from: number): unknown =>
-    merged({ stored: stored[from], known: known[from], next: item }, placeOf(place, from));
-  // A tuple has left out its last items.
-  if (stored.length > known.length)
-    return next.length === known.length
-      ? [...next.map(mergedItem), ...stored.slice(next.length)]
-      : undefined;
-  if (!isMap && known.every((item, i) => isSame(item, next[i]))) return next.map(mergedItem);
-  const idOf = (item: unknown): string =>
-    JSON.stringify(pack(isMap ? (item as unknown[])[0] : item).value);
-  const indexes = new Map<string, number[]>();
-  known.forEach((item, i) => {
-    const id = idOf(item);
-    if (indexes.get(id)?.push(i) === undefined) indexes.set(id, [i]);
-  });
-  const isUniform = (equal: readonly number[]): boolean =>
-    equal.every((i) => isSame(stored[i], stored[equal[0]!]));
-  const uniform = new Set([...indexes.values()].filter(isUniform));
-  const items: unknown[] = [];
-  let hasNewItems = false;
-  for (const item of next) {
-    const equal = indexes.get(idOf(item));
-    if (equal !== undefined && !uniform.has(equal)) return undefined;
-    const from = equal?.pop();
-    hasNewItems ||= from === undefined;
-    if (from === undefined) items.push(item);
-    else if (!isMap) items.push(mergedItem(item, from));
-    else
-      items.push(
-        mergedEntry({ stored: stored[from], known: known[from], next: item }, placeOf(place, from)),
-      );
+  /** The stored object that a new one continues, if any. */
+  #predecessor(next: object, old: SchemaRead | undefined, path: Path): SchemaRead | undefined {
+    if (old === undefined || this.#claimed.has(old.stored)) return undefined;
+    const isSameKind = isPlain(old.stored) ? fieldsOf(next) : itemsOf(old.stored) && itemsOf(next);
+    if (!isSameKind) {
+      const lost = firstUnknown(old.stored, old.value, this.#claimed);
+      if (lost !== undefined) throw ambiguous([...path, ...lost], REPLACES);
+      return undefined;
+    }
+    const [name] = unknownNames(old);
+    if (name !== undefined && path.length > 0 && contentId(next) !== contentId(old.value))
+      throw ambiguous([...path, name], REPLACES);
+    this.#kept.add(old.stored);
+    return old;
   }
-  const losesFields = [...indexes.values()]
-    .flat()
-    .some((i) => leavesOutFields(stored[i], known[i]));
-  return losesFields && hasNewItems && !isMap ? undefined : items;
+
+  #mergedList(
+    next: object,
+    items: readonly unknown[],
+    old: SchemaRead | undefined,
+    path: Path,
+  ): object {
+    const parts = old === undefined ? [] : [...this.#partsOf(old).values()];
+    const leftOut = old === undefined ? [] : unknownNames(old);
+    if (leftOut.length > 0 && items.length !== parts.length)
+      throw ambiguous([...path, leftOut[0]!], "the tuple has another length");
+    const isMap = tagOf(next) === "Map";
+    // The items of a tuple are told apart by their position.
+    const olds = leftOut.length > 0 ? parts : this.#pairedItems(items, parts, isMap, path);
+    const merged = items.map((item, i) =>
+      isMap
+        ? (item as unknown[]).map((half, at) =>
+            this.merged(half, olds[i] && this.#partsOf(olds[i]).get(at), [...path, i, at]),
+          )
+        : this.merged(item, olds[i], [...path, i]),
+    );
+    const rest = leftOut.length > 0 ? itemsOf(old!.stored)!.slice(parts.length) : [];
+    return listLike(next, [...merged, ...rest]);
+  }
+
+  /** For each new item, the stored one with the same content, or in a map with the same key. */
+  #pairedItems(
+    items: readonly unknown[],
+    parts: readonly SchemaRead[],
+    isMap: boolean,
+    path: Path,
+  ): readonly (SchemaRead | undefined)[] {
+    const lostIn = ({ stored, value }: SchemaRead): Path | undefined =>
+      firstUnknown(stored, value, this.#claimed);
+    const refuse = (part: SchemaRead, why: string): never => {
+      throw ambiguous([...path, parts.indexOf(part), ...lostIn(part)!], why);
+    };
+    if (!parts.some(lostIn)) return [];
+    const isNew = (i: number): boolean => !this.#claims.has(JSON.stringify([...path, i]));
+    const idOf = (item: unknown): string => contentId(isMap ? (item as unknown[])[0] : item);
+    if (!isMap && parts.every(({ value }, i) => isNew(i) && isSame(value, items[i]))) return parts;
+    const free = parts.filter(({ stored }) => !this.#claimed.has(stored));
+    const equal = Map.groupBy(free.toReversed(), ({ value }) => idOf(value));
+    const mixed = new Set(
+      equal.values().filter((all) => all.some(({ stored }) => !isSame(stored, all[0]!.stored))),
+    );
+    let hasOthers = false;
+    const paired = items.map((item, i) => {
+      if (!isObject(item) || !isNew(i)) return undefined;
+      const twins = equal.get(idOf(item));
+      const twin = twins && mixed.has(twins) ? twins.find(lostIn) : undefined;
+      if (twin !== undefined) refuse(twin, "several items of the list look the same");
+      hasOthers ||= !twins?.length;
+      return twins?.pop();
+    });
+    const gone = hasOthers && !isMap ? [...equal.values()].flat().find(lostIn) : undefined;
+    return gone ? refuse(gone, "the item that has it is gone, and the list has a new one") : paired;
+  }
+
+  /**
+   * The stored object of an origin. Another process may have changed its unknown fields since the
+   * read, so the value that the write replaces counts, if the object can be found there.
+   */
+  #resolve({ source, path }: Origin): SchemaRead {
+    const replaced = this.#replaced;
+    const isHere = source.key === replaced?.key && !replaced.hasArrived;
+    const sourceRead = this.#sources.get(source) ?? source.read();
+    this.#sources.set(source, sourceRead);
+    const own = this.#partAt(sourceRead, path)!;
+    if (!isHere) return own;
+    const atPlace = this.#partAt(replaced, path);
+    if (atPlace !== undefined && (path.length === 0 || equalBytes(source.bytes, replaced.bytes)))
+      return narrowed(atPlace, own);
+    this.#byContent ??= Map.groupBy(
+      Array.from(this.#objectsIn(replaced), ([, read]) => read),
+      ({ value }) => contentId(value),
+    );
+    const alike = this.#byContent.get(contentId(own.value)) ?? [];
+    if (alike.length === 1) return alike[0]!;
+    const untouched = alike.find(({ stored }) => isSame(stored, own.stored));
+    return untouched ?? alike.find((one) => one === atPlace) ?? own;
+  }
+
+  #partAt(read: SchemaRead, path: Path): SchemaRead | undefined {
+    return path.reduce<SchemaRead | undefined>(
+      (outer, name) => outer && this.#partsOf(outer).get(name),
+      read,
+    );
+  }
+
+  #partsOf(read: SchemaRead): Map<Path[number], SchemaRead> {
+    if (!this.#parts.has(read)) this.#parts.set(read, partsOf(read));
+    return this.#parts.get(read)!;
+  }
+
+  *#objectsIn(read: SchemaRead, path: Path = []): Generator<readonly [Path, SchemaRead], void> {
+    yield [path, read];
+    for (const [name, part] of this.#partsOf(read))
+      if (isObject(part.stored)) yield* this.#objectsIn(part, [...path, name]);
+  }
 }
 
-function mergedEntry(entries: Versions<unknown>, place: Place): unknown {
-  const { stored, known, next } = entries as Versions<readonly unknown[]>;
-  return [0, 1].map((i) =>
-    merged(
-      { stored: stored[i], known: known[i], next: next[i] },
-      i === 1 ? place : { ...place, schema: undefined },
-    ),
-  );
+/** `current` without the fields that the program's own read, by another schema, has left out. */
+function narrowed(current: SchemaRead, own: SchemaRead): SchemaRead {
+  const known = fieldsOf(current.value) ?? {};
+  const unseen = unknownNames(own).filter((name) => Object.hasOwn(known, name));
+  if (unseen.length === 0) return current;
+  const seen = Object.entries(known).filter(([name]) => !unseen.includes(name));
+  return { stored: current.stored, value: Object.fromEntries(seen) };
 }
 
-function placeOf({ path, schema }: Place, name: string | number): Place {
-  const child: unknown = schema && childrenOf(schema)?.(name);
-  return { path: [...path, name], schema: isSchema(child) ? child : undefined };
-}
+/** Equal for values that are stored alike, since one schema gives its fields one order. */
+const contentId = (value: unknown): string => JSON.stringify(pack(value).value);
 
-const isObject = (value: unknown): value is object => typeof value === "object" && value !== null;
+const optionOf = (schema: StandardSchema, value: unknown): unknown =>
+  optionsOf(schema)?.find((option) => isSchema(option) && accepts(option, copyOf(value)));
 
-/** An instance has the fields of its stored form. */
-function fieldsOf(value: object): Fields | undefined {
-  if (isPlain(value)) return value;
-  const content = tagOf(value) === "Object" ? contentOf(value) : undefined;
-  return isPlain(content) ? content : undefined;
-}
-
-/** A `Set` and a `Map` have the items of their stored form. */
-function itemsOf(value: object): readonly unknown[] | undefined {
-  if (Array.isArray(value)) return value;
-  if (value instanceof Date) return undefined;
-  const tag = tagOf(value);
-  return tag === "Set" || tag === "Map" ? [...(value as [])] : undefined;
-}
+const ambiguous = (path: Path, why: string): Error =>
+  new Error(`it is unclear what becomes of ${fieldText(path)}, because ${why}. ${AMBIGUOUS}`);

@@ -1,6 +1,7 @@
 /** Edge cases of a program whose schema lacks the field `stamp`, which its writes must keep. */
 import { type Key, keyFromBytes, keyToBytes } from "../../../../engine/base/bytes.ts";
 import type { Layout } from "../../../../engine/client/collections/layout.ts";
+import type { EncodedRecord } from "../../../../engine/client/collections/schema.ts";
 import { type Parcel, parseValue } from "../../../checkers/collections/model.ts";
 import { encoded, layoutOf, type ReleaseName, RELEASES } from "../releases.ts";
 import type { EdgeCase, Story } from "./edge-case.ts";
@@ -10,9 +11,12 @@ const parcelOf = (bytes: Uint8Array): Parcel => parseValue(keyFromBytes(bytes)).
 function withoutStamps(e: EdgeCase, release: ReleaseName): Layout {
   const layout = layoutOf(e.name, RELEASES[release]);
   Object.assign(layout.codec, {
-    mayErase: (): boolean => true,
-    carryOver: (_: Key, old: Uint8Array, bytes: Uint8Array): Uint8Array =>
-      encoded(1, { ...parcelOf(bytes), stamp: parcelOf(old).stamp }),
+    encodeForPut(key: Key, value: unknown): EncodedRecord {
+      const bytes = layout.codec.encode(key, value);
+      const complete = (old: Uint8Array | undefined): Uint8Array =>
+        old ? encoded(1, { ...parcelOf(bytes), stamp: parcelOf(old).stamp }) : bytes;
+      return { bytes, complete };
+    },
   });
   return layout;
 }
