@@ -18,6 +18,11 @@ export const MIGRATE_OPTIONS: readonly Option[] = [
   new Option("--dry-run", "only print the plan"),
   new Option("--staged", "also build the indexes that are declared as staged"),
   new Option("--drop", "drop the stored indexes that the file lacks or declares differently"),
+  new Option(
+    "--old-stopped",
+    "repair an index whose function has changed; no process has the old one",
+  ),
+  new Option("--yes", "do not ask at a terminal if running releases would fail"),
 ];
 
 /** An option that may be given several times. */

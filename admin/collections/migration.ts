@@ -29,7 +29,9 @@ const DOING: Readonly<Record<MigrationProgress["step"], string>> = {
 
 /** The sentences of a plan name the function's options. */
 export const withFlags = (text: string): string =>
-  text.replaceAll(/the option `(drop|staged)`/g, "--$1");
+  text
+    .replaceAll(/the option `(drop|staged)`/g, "--$1")
+    .replaceAll("the option `oldStopped`", "--old-stopped");
 
 export async function runMigration(
   { client, options }: Target,
@@ -47,15 +49,16 @@ export async function runMigration(
         ...options,
         ...given,
         onProgress: (next) => (progress = next),
-        onPlan(plans) {
+        async onPlan(plans) {
           stop();
-          given.onPlan?.(plans);
+          await given.onPlan?.(plans);
           stop = report();
         },
       },
     );
   } catch (error) {
     stop();
+    if (error instanceof ClientError) error.message = withFlags(error.message);
     throw error instanceof ClientError && error.reason === "exists" ? duplicates(error) : error;
   } finally {
     stop();

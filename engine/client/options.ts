@@ -140,6 +140,7 @@ export const SNAPSHOT_RULES: OptionRules = {
     (value) => isRecord(value) && Object.values(value).every((text) => typeof text === "string"),
     "matchStoreLabels",
   ),
+  separate: flag("independent autonomous requiresNew"),
 };
 
 const isPriority = (value: unknown): value is Priority =>
@@ -159,7 +160,6 @@ export const BEGIN_RULES: OptionRules = {
   onePC: flag("onePhase tryOnePc"),
   lockTtlMs: number("lockTtl"),
   priority: PRIORITY_RULE,
-  separate: flag("independent autonomous requiresNew"),
 };
 
 export const RETRY_RULES: OptionRules = {

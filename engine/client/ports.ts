@@ -4,6 +4,7 @@
  * module, so that applications can use `await`.
  */
 import type { Key } from "../base/bytes.ts";
+import type { KeyRange } from "../base/range.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import type { GetResponse } from "../protocol/gen/kvrpcpb.ts";
 import type { BytesLike } from "./bytes.ts";
@@ -87,9 +88,31 @@ export interface Observer {
 /** Tells the code that the body of a transaction runs from code that runs concurrently. */
 export interface BodyTracker {
   /** `work` calls the program's function. */
-  run<T>(client: object, work: () => Promise<T>): Promise<T>;
-  /** Whether the caller was started by `work` of this client that has not ended. */
-  isInside(client: object): boolean;
+  run<T>(body: RunningBody, work: () => Promise<T>): Promise<T>;
+  /** The bodies that have started the caller and have not ended, the innermost last. */
+  enclosing(): readonly RunningBody[] | undefined;
+}
+
+export interface RunningBody {
+  readonly client: object;
+  readonly cluster: object;
+  /** Undefined unless the transaction is serializable. */
+  readonly clientReads: () => ClientReadNotes | undefined;
+}
+
+/** Takes what a program has learned from a read, for the validation of a commit. */
+export interface ReadNotes {
+  addKey(key: Key, expiresAtMs?: number): void;
+  readonly addRange: (range: KeyRange) => void;
+}
+
+/** Takes the calls on the client inside a transaction's function (`commit/client-reads.ts`). */
+export interface ClientReadNotes extends ReadNotes {
+  /** Call it for each read, with its timestamp. */
+  at(readTs: Timestamp): this;
+  /** `found` has the pairs of those of `keys` that exist. */
+  addKeys(keys: readonly Key[], found: ReadonlyMap<Key, { readonly expiresAtMs: number }>): void;
+  addSeparateWrite(written: Key | KeyRange): void;
 }
 
 /** From a client's keys to stored ones, in the same order. */

@@ -1,25 +1,25 @@
 /** Follows the bodies of transactions through their asynchronous calls. */
 import { AsyncLocalStorage } from "node:async_hooks";
-import type { BodyTracker } from "../../engine/client/ports.ts";
+import type { BodyTracker, RunningBody } from "../../engine/client/ports.ts";
 
-/** Mutable. Timers and sockets keep the context of a body that has ended, which has no client. */
-interface Body {
-  client: object | undefined;
+/** Mutable. Timers and sockets keep the context of a body that has ended, which is then empty. */
+interface Slot {
+  body: RunningBody | undefined;
 }
 
-const enclosing = new AsyncLocalStorage<readonly Body[]>();
+const slots = new AsyncLocalStorage<readonly Slot[]>();
 
-async function follow<T>(client: object, work: () => Promise<T>): Promise<T> {
-  const body: Body = { client };
-  const outer = enclosing.getStore()?.filter((one) => one.client !== undefined) ?? [];
+async function follow<T>(body: RunningBody, work: () => Promise<T>): Promise<T> {
+  const slot: Slot = { body };
+  const outer = slots.getStore()?.filter((one) => one.body !== undefined) ?? [];
   try {
-    return await enclosing.run([...outer, body], work);
+    return await slots.run([...outer, slot], work);
   } finally {
-    body.client = undefined;
+    slot.body = undefined;
   }
 }
 
 export const bodies: BodyTracker = {
   run: follow,
-  isInside: (client) => enclosing.getStore()?.some((body) => body.client === client) ?? false,
+  enclosing: () => slots.getStore()?.flatMap(({ body }) => body ?? []),
 };

@@ -93,10 +93,13 @@ export const REPLICAS: Generators<{
   replicaRead: "leader" | "follower" | "any";
   staleRead: boolean;
   matchLabels: Record<string, string>;
+  separate: boolean;
 }> = {
   replicaRead: oneIn(4, "leader", "follower", "any"),
   staleRead: oneIn(6, true, true, false),
   matchLabels: orExtreme(oneIn<Record<string, string>>(16, { zone: "a" }, { host: "host1" }), {}),
+  // It changes no result outside a transaction's function.
+  separate: constant(undefined),
 };
 
 /** Most transactions under the default would never reach the commits that need no validation. */

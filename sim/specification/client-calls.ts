@@ -54,14 +54,13 @@ import {
 import { expectTimelyRollback } from "./waits.ts";
 import { watch } from "./watches.ts";
 
-/** A priority changes no result, and `separate` none outside a transaction's function. */
+/** A priority changes no result. */
 const BEGIN = {
   ...CALL,
   ...COMMIT,
   ...ISOLATION,
   ...REPLICAS,
   priority: constant(undefined),
-  separate: constant(undefined),
 };
 /** `awaitOutcome` lifts the time limits that are judged here. `moved-keys.ts` checks it. */
 const RETRY = {

@@ -31,8 +31,8 @@ test("sorted runs keep expiry, take few commits, and find duplicates in and acro
     const sizes = seen.calls.flatMap(({ method, request }) =>
       method === "KvPrewrite" ? [request.mutations.length] : [],
     );
-    // Three runs, whose second needs two commits, and two changes of the definition.
-    assert.is(sizes.length, 6);
+    // Three runs, whose second needs two commits, and three changes of the definition.
+    assert.is(sizes.length, 7);
     // A commit has at most 512 entries and the build's position.
     assert.ok(Math.max(...sizes) <= 513, sizes.join());
     await failure(byCode.build(client), "exists", /Duplicates in all: 3/);

@@ -62,7 +62,10 @@ test("it plans, builds and rewrites with totals, keeps expiry, and then has noth
     const { length, 0: plan } = plans;
     assert.equal([length, plan!.records, plan!.oldRecords, plan!.rewrites], [1, 300, 300, true]);
     assert.equal(stepsOf(plans), ["byName missing build"]);
-    assert.match(plan!.refused.join("\n"), /without the index byName.*\n.*before version 2/);
+    assert.match(
+      plan!.refused.join("\n"),
+      /does not declare the index byName.* will fail.*\n.*version below 2 will fail/,
+    );
     await old.put(client, [300], { name: "late", euros: 1 });
 
     const last = new Map<string, unknown>();
@@ -150,7 +153,7 @@ test("it refuses records that the declaration cannot read, a misspelled option a
     await failure(
       migrate(client, [items]),
       "refused",
-      /cannot read or index 1 of its records.*\["odd",1\]/,
+      /cannot read, convert or index 1 of its records.*\["odd",1\]/,
     );
     await failure(migrate(client, [items], { dryrun: true } as never), "misuse", /dryRun/);
     await failure(migrate(client, [old, items]), "misuse", /declared twice/);
@@ -160,7 +163,7 @@ test("it refuses records that the declaration cannot read, a misspelled option a
     await failure(
       migrate(client, [old], { drop: true }),
       "refused",
-      /cannot read or index 2 of its records/,
+      /cannot read, convert or index 2 of its records/,
     );
   }));
 
@@ -176,7 +179,11 @@ test("a record that a build would reject stops it before the previous declaratio
     ];
     for (const mistake of mistakes) {
       const migration = migrate(client, [inEuros("strict", mistake)]);
-      await failure(migration, "refused", /changed nothing.*\n.*cannot read or index 3 of/);
+      await failure(
+        migration,
+        "refused",
+        /changed nothing.*\n.*cannot read, convert or index 3 of/,
+      );
       await old.put(client, [0], { name: "a", euros: 1 });
     }
   }));

@@ -324,6 +324,8 @@ test("waiting writes share bounded reads, whatever their timeouts", () =>
   cluster.run(async (writer, given) => {
     const { older, prefix } = releases();
     await fill(writer, prefix, 600, String);
+    // The index then knows this function, so no comparison runs beside the writes.
+    await older.indexes.byCode.build(writer);
     const { ports, seen } = observed(given);
     const client = cluster.clientOf(ports);
     await older.indexes.byCode.count(client);

@@ -85,7 +85,7 @@ export async function failure(
   );
   assert.ok(error instanceof ClientError, `it does not fail with ${reason}: ${String(error)}`);
   assert.is(error.reason, reason, error.message);
-  assert.match(error.message, text);
+  assert.match(error.message, text, `${error.message} does not match ${String(text)}`);
   return error;
 }
 

@@ -5,39 +5,19 @@ import * as fc from "fast-check";
 import { produce } from "immer";
 import { z } from "zod";
 import { collection, subspace, type TxnClient } from "rutile/client";
-import { open } from "rutile/embedded";
 import { suite } from "../harness.ts";
+import { ada, bob, key, person, releases, updated, withClient } from "./unknown-field-support.ts";
 
 const test = suite("client: objects with unknown fields");
-
-const key = ["integer"] as const;
-const person = z.object({ name: z.string() });
-const ada = { name: "Ada", phone: "SECRET" };
-const bob = { name: "Bob", phone: "2" };
-let prefixes = 0;
-
-/** The same records with the schema, and with one that knows all fields. */
-function releases(value: any): any[] {
-  const prefix = `moves ${++prefixes}`;
-  return [value, z.unknown()].map((one) => collection(prefix, { key, value: one }));
-}
-
-async function withClient(body: (client: TxnClient) => Promise<void>): Promise<void> {
-  const { client, close } = await open(":memory:");
-  await body(client).finally(close);
-}
-
-async function updated(client: TxnClient, schema: any, stored: unknown, change: any) {
-  const [older, newer] = releases(schema);
-  await newer.put(client, [1], stored);
-  await client.transaction(async (t) => older.put(t, [1], change(await older.get(t, [1]))));
-  return await newer.get(client, [1]);
-}
 
 test("unknown values never print, two reads are equal, and a whole record is a plain object", () =>
   withClient(async (client) => {
     const [older, newer] = releases(person);
-    await Promise.all([ada, { name: "Eve" }].map((user, id) => newer.put(client, [id], user)));
+    await Promise.all(
+      [{ ...ada, phone: "SECRET" }, { name: "Eve" }].map((user, id) =>
+        newer.put(client, [id], user),
+      ),
+    );
     const read = await older.get(client, [0]);
     const printed = inspect(read, { showHidden: true, depth: null, getters: true });
     ok(!/SECRET|phone/.test(printed + JSON.stringify(read)), printed);
@@ -48,7 +28,7 @@ test("unknown values never print, two reads are equal, and a whole record is a p
 test("the fields follow a merge, an edit with immer, and the objects of a frozen or sorted result", () =>
   withClient(async (client) => {
     const pair = z.object({ a: person, b: person });
-    const merged = await updated(
+    const merged: any = await updated(
       client,
       pair,
       { a: ada, b: { name: "Bob", age: 3 } },

@@ -5,60 +5,26 @@ import { type } from "arktype";
 import * as v from "valibot";
 import { z } from "zod";
 import { z as z3 } from "zod/v3";
-import { codecs, collection, subspace, type TxnClient } from "rutile/client";
-import { open } from "rutile/embedded";
+import { codecs, collection, subspace } from "rutile/client";
 import { suite } from "../harness.ts";
 import { LIBRARIES } from "./schema-shapes.ts";
+import {
+  ada,
+  bob,
+  key,
+  KINDS,
+  person,
+  releases,
+  updated,
+  withClient,
+} from "./unknown-field-support.ts";
 
 const test = suite("client: unknown fields");
 
-const key = ["integer"] as const;
-const byName = { key: ["string"], of: (user: any) => [user.name ?? ""] as const } as const;
 const UNCLEAR = {
   reason: "misuse",
   message: /unclear what becomes of the stored field "[\w.]*phone".* To keep it, .* To remove it, /,
 };
-
-type Declare = (prefix: string, value: any, schema: any) => any;
-
-const KINDS: Readonly<Record<string, Declare>> = {
-  subspace: (prefix, value) => subspace(prefix, { key, value }),
-  versioned: (prefix, value, output) => subspace(prefix, { key, value, output, version: 1 }),
-  collection: (prefix, value) => collection(prefix, { key, value }),
-  indexed: (prefix, value) => collection(prefix, { key, value, indexes: { byName } }),
-};
-
-let prefixes = 0;
-
-/** The same records with the schema, and with one that knows all fields. */
-function releases(schema: any, declare = KINDS["collection"]!, codec = codecs.json): any[] {
-  const prefix = `unknown fields ${++prefixes}`;
-  return [schema, z.unknown()].map((one) => declare(prefix, codec(one), one));
-}
-
-async function withClient(body: (client: TxnClient) => Promise<void>): Promise<void> {
-  const { client, close } = await open(":memory:");
-  await body(client).finally(close);
-}
-
-/** Returns what is stored after `change` was applied to the read of `stored`. */
-async function updated(
-  client: TxnClient,
-  schema: any,
-  stored: unknown,
-  change: (read: any) => unknown,
-): Promise<unknown> {
-  const [older, newer] = releases(schema);
-  await newer.put(client, [1], stored);
-  await client.transaction(async (t) => older.put(t, [1], change(await older.get(t, [1]))));
-  return await newer.get(client, [1]);
-}
-
-const person = z.object({ name: z.string() });
-const [ada, bob] = [
-  { name: "Ada", phone: "1" },
-  { name: "Bob", phone: "2" },
-];
 
 for (const [name, l] of Object.entries(LIBRARIES)) {
   test(`${name}: each way to update a record keeps its unknown fields, with their types`, () =>
@@ -192,90 +158,6 @@ for (const [kind, declare] of Object.entries(KINDS)) {
       deepStrictEqual(await newer.get(client, [0]), { ...ada, name: "Eve" });
     }));
 }
-
-test("a put that must first read the old value keeps its place among a transaction's writes", () =>
-  withClient(async (client) => {
-    const [older, newer] = releases(person, KINDS["subspace"]);
-    const eve = { name: "Eve" };
-    const put = (t: object): Promise<void> => older.put(t, [1], eve);
-    const remove = (t: object): Promise<void> => older.delete(t, [1]);
-    const cases: [((t: object) => Promise<unknown>)[], unknown][] = [
-      [[put, remove], undefined],
-      [[put, (t) => older.clear(t)], undefined],
-      [[remove, put], eve],
-      [[put, remove, (t) => older.insert(t, [1], { name: "Joy" })], { name: "Joy" }],
-    ];
-    for (const pessimistic of [false, true])
-      for (const [writes, expected] of cases) {
-        await newer.put(client, [1], ada);
-        await older.get(client, [1]);
-        await client.transaction((t) => Promise.all(writes.map((one) => one(t))), { pessimistic });
-        deepStrictEqual(await newer.get(client, [1]), expected);
-      }
-    const t = await client.begin();
-    const running = put(t);
-    await rejects(t.commit(), /still running: await it/);
-    await running;
-    await t.commit();
-  }));
-
-test("a read sees an earlier put that must first read the old value, and no later one", () =>
-  withClient(async (client) => {
-    const [older, newer] = releases(person, KINDS["subspace"]);
-    const reads: ((t: object) => Promise<unknown>)[] = [
-      (t) => older.get(t, [1]),
-      async (t) => (await older.batchGet(t, [[1], [1]]))[0],
-      async (t) => (await older.page(t, { limit: 1 })).entries[0].value,
-    ];
-    for (const read of reads) {
-      await newer.put(client, [1], ada);
-      await older.get(client, [1]);
-      const [, seen] = await client.transaction((t) =>
-        Promise.all([
-          older.put(t, [1], { name: "Eve" }),
-          read(t),
-          older.put(t, [1], { name: "Joy" }),
-        ]),
-      );
-      deepStrictEqual(structuredClone(seen), { name: "Eve" });
-      deepStrictEqual(await newer.get(client, [1]), { ...ada, name: "Joy" });
-    }
-  }));
-
-test("a read that waits for a put sees no later put of another key, and hinders no commit", () =>
-  withClient(async (client) => {
-    const [older, newer] = releases(person, KINDS["subspace"]);
-    const [eve, joy] = [{ name: "Eve" }, { name: "Joy" }];
-    const reads: ((t: object) => Promise<unknown>)[] = [
-      async (t) => (await older.batchGet(t, [[1], [2]])).filter(Boolean),
-      async (t) => (await older.page(t)).entries.map(({ value }: { value: unknown }) => value),
-    ];
-    for (const read of reads)
-      for (const putsAnother of [true, false]) {
-        await newer.delete(client, [2]);
-        await newer.put(client, [1], ada);
-        await older.get(client, [1]);
-        const t = await client.begin();
-        const [put, seen] = [older.put(t, [1], eve), read(t)];
-        if (putsAnother) await Promise.all([put, older.put(t, [2], joy), seen]);
-        else await put;
-        const [values] = await Promise.all([seen, t.commit()]);
-        deepStrictEqual(structuredClone(values), [eve]);
-        deepStrictEqual(await older.get(client, [2]), putsAnother ? joy : undefined);
-      }
-  }));
-
-test("a put keeps the fields that its transaction has just written as plain bytes", () =>
-  withClient(async (client) => {
-    const [older, newer] = releases(person, KINDS["subspace"]);
-    await newer.put(client, [1], ada);
-    await client.transaction(async (t) => {
-      await older.get(t, [1]);
-      await t.put(older.pack([1]), JSON.stringify(bob));
-      await older.put(t, [1], { name: "Eve" });
-    });
-    deepStrictEqual(await newer.get(client, [1]), { ...bob, name: "Eve" });
-  }));
 
 test("a subspace without a schema replaces a value unread, whatever the process has read", () =>
   withClient(async (client) => {
@@ -417,20 +299,6 @@ test("`writeAs` refuses a new field whose default is the time, although the cloc
       /would not return at/,
     );
     await put((user) => user);
-  }));
-
-test("a wrapped pessimistic transaction locks the value whose fields it carries over", () =>
-  withClient(async (client) => {
-    const [older, newer] = releases(z.object({ name: z.string() }), KINDS["subspace"]);
-    await newer.put(client, [1], { name: "a", phone: "1" });
-    const t = await client.begin({ pessimistic: true, isolation: "snapshot" });
-    const put = t.put.bind(t);
-    t.put = (...args) => put(...args);
-    await older.get(client, [1]);
-    await newer.put(client, [1], { name: "a", phone: "2" });
-    await older.put(t, [1], { name: "b" });
-    await t.commit();
-    deepStrictEqual(await newer.get(client, [1]), { name: "b", phone: "2" });
   }));
 
 test.run();

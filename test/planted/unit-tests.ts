@@ -55,6 +55,11 @@ export const GROUPS: readonly Group[] = [
     IX20: ["client/collection-refusals", "a marked index answers lookups"],
     IX21: ["client/collection-refusals", "a repair names its duplicates"],
     IX22: ["client/collection-refusals", "nested prefixes are refused"],
+    IX50: ["client/collection-functions", "a small collection is compared at once"],
+    IX51: ["client/collection-functions", "does not commit after an index has been registered"],
+    IX52: ["client/migration-failures", "four callers write what one writes"],
+    IX53: ["client/migration-failures", "a duplicate that arrives after the plan"],
+    IX54: ["client/nested-reads", "each kind of read conflicts"],
   }),
   unkept("The scenario `range-calls` makes these calls, but no failing seed is kept.", {
     IX15: ["client/range-calls", "a count fetches no keys"],

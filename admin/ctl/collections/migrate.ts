@@ -11,12 +11,17 @@ import { loadCollections } from "../../collections/load.ts";
 import { runMigration, withFlags } from "../../collections/migration.ts";
 import { print } from "../live/output.ts";
 import { type SessionFlags, targetOf, withSession } from "../live/session.ts";
+import { demandConsent, isAtTerminal } from "../live/confirmation.ts";
 
 interface MigrateFlags extends SessionFlags {
   readonly dryRun?: true;
   readonly staged?: true;
   readonly drop?: true;
+  readonly oldStopped?: true;
+  readonly yes?: true;
 }
+
+const WOULD_FAIL = "The migration would fail because of duplicates: change or delete them.";
 
 const STATES: Readonly<Record<IndexPlan["state"], string>> = {
   ready: "is ready",
@@ -26,24 +31,34 @@ const STATES: Readonly<Record<IndexPlan["state"], string>> = {
   marked: "is marked",
   duplicates: "has had duplicates",
   outdated: "was built by an earlier version",
+  changed: "has other entries than its function gives",
   undeclared: "is not declared",
   different: "is declared differently",
 };
 
 export async function migrateFile(reference: string, flags: MigrateFlags): Promise<void> {
   const all = await loadCollections(reference);
-  const { dryRun = false, staged, drop } = flags;
+  const { dryRun = false, staged, drop, oldStopped } = flags;
   const printJson = (plans: readonly MigrationPlan[], applied: boolean): void =>
     print(flags, { plans: plans.map(withFlagsIn), applied }, () => []);
-  function onPlan(plans: readonly MigrationPlan[]): void {
+  async function onPlan(plans: readonly MigrationPlan[]): Promise<void> {
     if (!flags.json) print({}, {}, () => plans.map(withFlagsIn).flatMap(planLines));
-    const [obstacle] = plans.flatMap(({ obstacles }) => obstacles);
-    if (obstacle === undefined) return;
-    printJson(plans, false);
-    throw new CommandError(EXIT.refused, `nothing was changed. ${withFlags(obstacle)}`);
+    const obstacles = plans.flatMap((plan) => plan.obstacles);
+    if (dryRun && plans.some(({ duplicates }) => duplicates.length > 0)) obstacles.push(WOULD_FAIL);
+    if (obstacles.length > 0) {
+      printJson(plans, false);
+      throw new CommandError(EXIT.refused, `nothing was changed. ${withFlags(obstacles[0]!)}`);
+    }
+    const failing = plans.flatMap(({ refused }) => refused);
+    if (dryRun || flags.yes || failing.length === 0 || !isAtTerminal()) return;
+    // With --json, the plan has not been printed.
+    const losses = flags.json
+      ? failing.join(" ").slice(0, -1)
+      : "running releases may fail, as the plan says";
+    await demandConsent("migrate", losses);
   }
   const plans = await withSession({ ...flags, readOnly: dryRun }, (session) =>
-    runMigration(targetOf(session), all, { dryRun, staged, drop, onPlan }),
+    runMigration(targetOf(session), all, { dryRun, staged, drop, oldStopped, onPlan }),
   );
   printJson(plans, !dryRun);
   if (!flags.json) print({}, {}, () => [outcomeOf(plans, dryRun)]);
@@ -67,6 +82,7 @@ function planLines(plan: MigrationPlan): readonly string[] {
     ...plan.notes.map((text) => `note: ${text}`),
     ...plan.refused.map((text) => `afterwards: ${text}`),
     ...plan.obstacles.map((text) => `obstacle: ${text}`),
+    ...plan.duplicates.map((text) => `duplicate: ${text}`),
   ];
   return [
     `${collection}, version ${version}: ${plural(records, "record")}`,

@@ -17,7 +17,7 @@ import { note } from "../live/output.ts";
 import type { Session } from "../live/session.ts";
 import { fetchStores } from "../live/topology.ts";
 import { firstOf, guard, type OperateFlags, read } from "./api.ts";
-import { demandConsent } from "./confirmation.ts";
+import { demandConsent } from "../live/confirmation.ts";
 import { checkMembers, fetchMembers, memberLinks } from "./probe-members.ts";
 import { storeProbes } from "./probe-stores.ts";
 import { allRegions, allStores, fetchRules, fetchSettings } from "./survey.ts";

@@ -17,7 +17,7 @@ import { change, notFound, type OperateFlags, read, report, segment, submit } fr
 import { type Approval, approve, warnOfLabels } from "./redundancy.ts";
 import { storePage } from "./stores.ts";
 import { allStores, fetchRules, fetchSettings } from "./survey.ts";
-import { demandConsent } from "./confirmation.ts";
+import { demandConsent } from "../live/confirmation.ts";
 
 interface SafePoints {
   readonly gc_safe_point: number | string;

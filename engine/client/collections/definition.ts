@@ -58,8 +58,18 @@ export interface Definition extends SchemaLease {
 /** Returns the new state of an index, or undefined to remove it. */
 export type IndexChange = (old: StoredIndex | undefined, t: Transaction) => StoredIndex | undefined;
 
-export const cachedDefinition = (cluster: Cluster, layout: Layout): Definition | undefined =>
-  cluster.schemaLeases.get(layout.definitionKey) as Definition | undefined;
+interface NamedChange {
+  readonly name: string;
+  readonly change: IndexChange;
+  /** If the index is absent afterwards, it is as if it had never been stored. */
+  readonly isForgotten?: boolean;
+}
+
+/** Only plain writes rely on the absence of a definition (`plain-writes.ts`). */
+export function cachedDefinition(cluster: Cluster, layout: Layout): Definition | undefined {
+  const cached = cluster.schemaLeases.get(layout.definitionKey) as Definition | undefined;
+  return cached?.indexes && cached;
+}
 
 /** Whether another client may have deleted the definition between its read and `timestamp`. */
 export const mayBeDeleted = ({ ports }: Cluster, lease: Definition, timestamp: bigint): boolean =>
@@ -115,7 +125,7 @@ export function changeIndex(
   client: TxnClient,
   layout: Layout,
   options: RetryOptions,
-  { name, change }: { readonly name: string; readonly change: IndexChange },
+  { name, change, isForgotten }: NamedChange,
 ): Promise<StoredIndex | undefined> {
   const key = keyToBytes(layout.definitionKey);
   return client.transaction(async (t) => {
@@ -127,7 +137,7 @@ export function changeIndex(
     const changed = change(old, t);
     assert(isStep(old, changed), "an index changes its state by one step");
     const others = before.filter((one) => one !== old);
-    const staysDropped = changed === undefined && (old?.unique ?? true);
+    const staysDropped = changed === undefined && (old?.unique ?? true) && isForgotten !== true;
     const encoded = encodeDefinition({
       indexes: changed ? [...others, changed] : others,
       dropped: [...dropped.filter((one) => one !== name), ...(staysDropped ? [name] : [])].slice(

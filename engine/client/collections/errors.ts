@@ -1,7 +1,9 @@
 /** The errors that several parts of collections throw. */
 import { type Key, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
+import { tupleText } from "../../base/tuple-text.ts";
 import { keyText } from "../bytes.ts";
 import { ClientError } from "../errors.ts";
+import { CHANGED, type Mark } from "./stored-index.ts";
 
 /** `record` has the unique value of `entry`, which belongs to `owner`. */
 export type Duplicate = Readonly<Record<"entry" | "record" | "owner", Key>>;
@@ -14,8 +16,18 @@ interface Named {
   readonly title: string;
 }
 
+interface Located extends Named {
+  readonly entries: { readonly start: Key };
+}
+
 const pairText = ({ record, owner }: Duplicate): string =>
   `${keyText(record)} has the same value as ${keyText(owner)}`;
+
+/** Names both records, the index and the value. */
+export function duplicateText({ title, entries }: Located, duplicate: Duplicate): string {
+  const elements = duplicate.entry.slice(entries.start.length) as Key;
+  return `${pairText(duplicate)} in the unique ${title}: ${tupleText(elements) ?? keyText(elements)}`;
+}
 
 export const duplicateError = (index: Named, duplicate: Duplicate): ClientError =>
   new ClientError(
@@ -26,19 +38,21 @@ export const duplicateError = (index: Named, duplicate: Duplicate): ClientError 
 
 /** The error of a build that has found `count` duplicates, which begin with `named`. */
 export function duplicatesError(
-  index: Named,
+  index: Located,
   named: readonly Duplicate[],
   count: number,
 ): ClientError {
   const [first, ...others] = named;
   const more =
-    count > named.length ? `, of which ${named.length} are named; check() lists more` : "";
+    count > named.length
+      ? `, of which ${named.length} are named; the index's check(client) lists 1,000`
+      : "";
   const text =
-    `${pairText(first!)} in the unique ${index.title}. Duplicates in all: ${count}${more}. ` +
+    `${duplicateText(index, first!)}. Duplicates in all: ${count}${more}. ` +
     "Change or delete them, and build it again";
   return new ClientError(
     "exists",
-    [text, ...others.map(pairText)].join("\n"),
+    [text, ...others.map((one) => duplicateText(index, one))].join("\n"),
     keyToBytes(first!.entry),
   );
 }
@@ -49,8 +63,18 @@ export const notReady = (index: Named, because: string, otherwise: string = ""):
     `${index.title} is not ready, because ${because}: ${callBuild(index)}${otherwise}`,
   );
 
-export const spoiledError = (index: Named): ClientError =>
-  notReady(index, "it is marked for a repair, as after a partial restore or import");
+/** Completes the advice to build an index whose function may have changed. */
+export const ONCE_STOPPED =
+  " when no process has another function, or go back to the old function and add a new index";
+
+export const spoiledError = (index: Named, mark?: Mark): ClientError =>
+  mark?.[CHANGED] === undefined
+    ? notReady(index, "it is marked for a repair, as after a partial restore or import")
+    : notReady(
+        index,
+        "a process has found that its function gives other entries than the stored ones",
+        " when all processes have the same function",
+      );
 
 export const notedError = (index: Named): ClientError =>
   new ClientError(

@@ -4,16 +4,19 @@
  *
  * No function can be compared with another. So a connection compares a sample of the records with
  * their entries before it first relies on the index (`samples.ts`), and keeps the verdict until a
- * repair. A call that meets a suspicious record adds it to that verdict.
+ * repair. A call that meets a suspicious record adds it to that verdict. A function whose text the
+ * index does not know is also compared with all records (`comparison.ts`).
  */
 import type { Key } from "../../base/bytes.ts";
 import { keyText } from "../bytes.ts";
 import { Backoff } from "../calls/backoff.ts";
 import { ClientError } from "../errors.ts";
+import { compareIfSmall, compareInBackground } from "./comparison.ts";
 import { note, stateOf } from "./connection-state.ts";
 import { LEASE_TIMESTAMPS } from "./definition.ts";
-import { notReady } from "./errors.ts";
+import { notReady, ONCE_STOPPED } from "./errors.ts";
 import type { IndexLayout } from "./layout.ts";
+import { unlessDenied } from "./nesting.ts";
 import {
   agreesWith,
   type Check,
@@ -22,7 +25,7 @@ import {
   type Sample,
   type Suspect,
 } from "./samples.ts";
-import type { StoredIndex } from "./stored-index.ts";
+import { knowsFunction, type StoredIndex } from "./stored-index.ts";
 
 export interface Verdict extends Sample {
   readonly stored: StoredIndex;
@@ -30,6 +33,8 @@ export interface Verdict extends Sample {
   offender: Suspect | undefined;
   /** The calls that an empty sample has allowed. */
   uses: number;
+  /** The comparison in the background has failed, so the verdict no longer counts. */
+  isAbandoned?: boolean;
 }
 
 /** True if `checkFunction` would pass without a read. */
@@ -84,7 +89,8 @@ function knownVerdict({ cluster, index, stored }: Check): Verdict | undefined {
   const own = verdictOfIndex.get(index);
   if (own !== undefined && isFor(own, stored) && !own.isEmpty) return own;
   const similar = verdictOfSource.get(nameOf(index, stored));
-  if (similar === undefined || !agreesWith(index, similar)) return undefined;
+  if (similar === undefined || isAbandoned(similar) || !agreesWith(index, similar))
+    return undefined;
   verdictOfIndex.set(index, similar);
   return similar;
 }
@@ -94,12 +100,14 @@ async function sharedVerdict(check: Check, uses: number): Promise<Verdict> {
   let hasRun = false;
   const run = async (options: Check["options"]): Promise<Verdict> => {
     hasRun = true;
-    return remember(check, {
-      ...(await compareSample({ ...check, options })),
-      stored,
-      timestamp: check.snapshot.timestamp,
-      uses,
-    });
+    const sample = await compareSample({ ...check, options });
+    const isNew = !sample.isEmpty && !sample.offender && !knowsFunction(stored, index);
+    const offender = isNew
+      ? await compareIfSmall({ ...check, options }).catch(unlessDenied)
+      : sample.offender;
+    const verdict = { ...sample, offender, stored, timestamp: check.snapshot.timestamp, uses };
+    if (isNew && offender === undefined) void confirm(check, verdict);
+    return remember(check, verdict);
   };
   try {
     return await stateOf(cluster).samples.run(
@@ -114,6 +122,16 @@ async function sharedVerdict(check: Check, uses: number): Promise<Verdict> {
   }
 }
 
+/** After a failure that may pass, the connection's next call begins anew. */
+async function confirm(check: Check, verdict: Verdict): Promise<void> {
+  try {
+    await compareInBackground(check, (offender) => (verdict.offender = offender));
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    verdict.isAbandoned = error.reason !== "refused" && error.reason !== "misuse";
+  }
+}
+
 function remember({ cluster, index, stored }: Check, verdict: Verdict): Verdict {
   const { verdictOfIndex, verdictOfSource } = stateOf(cluster);
   verdictOfIndex.set(index, verdict);
@@ -122,7 +140,10 @@ function remember({ cluster, index, stored }: Check, verdict: Verdict): Verdict 
 }
 
 const isFor = (verdict: Verdict, { id, repaired }: StoredIndex): boolean =>
-  verdict.stored.id === id && verdict.stored.repaired === repaired;
+  verdict.stored.id === id && verdict.stored.repaired === repaired && !isAbandoned(verdict);
+
+const isAbandoned = ({ isAbandoned: isSet, offender }: Verdict): boolean =>
+  isSet === true && offender === undefined;
 
 const nameOf = ({ entries, collection, source }: IndexLayout, { id, repaired }: StoredIndex): Key =>
   `${entries.start} ${id} ${repaired} ${collection.version} ${source}` as Key;
@@ -134,6 +155,6 @@ function mismatchError({ index, stored }: Check, { record }: Suspect): ClientErr
   return notReady(
     index,
     `it has other entries for ${keyText(record)} than this program computes (${causes})`,
-    " when no process has another function, or go back to the old function and add a new index",
+    ONCE_STOPPED,
   );
 }

@@ -1,7 +1,7 @@
 /**
- * Builds and drops an index under traffic. `definition.ts` explains the states and the leases.
+ * Builds an index under traffic. `definition.ts` explains the states and the leases.
  *
- * **A build**
+ * A build
  * 1. registers the index as `building`, and waits for the leases, so that all writers maintain it;
  * 2. deletes stale entries;
  * 3. writes the missing entries, and stores its position. A new index gets them in sorted runs
@@ -16,38 +16,32 @@
  * A batch locks no record. Whoever changes the entries of a record also writes the keys of its old
  * entries, and so conflicts with the batch that writes them.
  *
- * **A drop**
- * 1. makes the index `dropping`, and waits for the leases, so that nobody reads it;
- * 2. removes it from the definition, and waits again, so that nobody writes it;
- * 3. deletes the entries.
+ * Of concurrent builds, one does steps 2 to 4, and the others wait for it (`build-lead.ts`).
  */
 import { type Key, keyAfter, keyFromBytes, keyToBytes } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Pair } from "../bytes.ts";
-import { deleteByStores } from "../txn/store-deletes.ts";
 import { afterEffects, ClientError } from "../errors.ts";
 import type { Transaction } from "../txn/transaction.ts";
-import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
+import type { TxnClient } from "../txn/txn-client.ts";
 import { auditRecords, changesEntries, staleEntries } from "./audit.ts";
 import { type Cursor, inBatches, upToLastKey } from "./batches.ts";
-import { changeIndex, type IndexChange } from "./definition.ts";
+import { BuildLead } from "./build-lead.ts";
 import { EntryMemory } from "./entry-memory.ts";
 import { type Duplicate, duplicatesError, MAX_NAMED_DUPLICATES } from "./errors.ts";
-import type { IndexLayout, Layout } from "./layout.ts";
-import { clusterOf, pause, waitForLeases } from "./leases.ts";
+import { IndexWork } from "./index-work.ts";
+import type { IndexLayout } from "./layout.ts";
 import { endedMark, isSameMark, isWritten, stillWritten, withMark } from "./marks.ts";
 import { countRecords } from "./counts.ts";
 import { compareSample } from "./samples.ts";
 import { type Prepare, SortedRuns } from "./sorted-run.ts";
 import { isComplete, type Mark, mismatchOf, newIndex, parseJson } from "./stored-index.ts";
-import { type StoredIndex, storedOf } from "./stored-index.ts";
+import { CHANGED, knowsFunction, type StoredIndex, withFunction } from "./stored-index.ts";
 import { type Survey, surveyIndex } from "./survey.ts";
 import { internalsOf } from "./targets.ts";
-import type { BuildOptions, BuildProgress, MaintenanceOptions } from "./types.ts";
+import type { BuildOptions, BuildProgress } from "./types.ts";
 import { writerOf } from "./writer.ts";
 
-/** A build that follows another one of the same index takes over once that stands still so long. */
-const FOLLOW_MS = 250;
 /** While runs keep failing, a build audits ever more batches between them, up to 64. */
 const MAX_DOUBLINGS = 6;
 
@@ -60,98 +54,107 @@ export const buildIndex = (
   client: TxnClient,
   index: IndexLayout,
   options: BuildOptions = {},
-): Promise<BuildProgress> =>
-  new Maintenance(client, index.collection, index.name, options).build(index);
+): Promise<BuildProgress> => new Build(client, index, options).run(index);
 
-/** The program need not declare the index `name`. */
-export const dropIndex = (
-  client: TxnClient,
-  layout: Layout,
-  name: string,
-  options: MaintenanceOptions = {},
-): Promise<void> => new Maintenance(client, layout, name, options).drop();
-
-/** One call of `build` or `drop`. */
-class Maintenance {
-  readonly #client: TxnClient;
-  readonly #layout: Layout;
-  readonly #name: string;
-  /** The isolation of the transactions is not the caller's choice. */
-  readonly #options: RetryOptions;
-  /** For single reads. */
-  readonly #step: MaintenanceOptions;
+class Build extends IndexWork {
   readonly #onProgress: BuildOptions["onProgress"];
   readonly #counts = { records: 0, added: 0, removed: 0 };
   #total = 0;
+  /** Undefined if the index is complete, so that the build will write little. */
+  #lead: BuildLead | undefined;
 
-  constructor(client: TxnClient, layout: Layout, name: string, options: BuildOptions) {
-    internalsOf(client);
-    const { timeoutMs, signal, priority, separate } = options;
-    this.#client = client;
-    this.#layout = layout;
-    this.#name = name;
-    this.#step = { timeoutMs, signal, priority };
-    this.#options = { ...this.#step, separate, isolation: "snapshot" };
+  constructor(client: TxnClient, index: IndexLayout, options: BuildOptions) {
+    super(client, index.collection, index.name, options);
     this.#onProgress = options.onProgress;
   }
 
-  async build(index: IndexLayout): Promise<BuildProgress> {
-    const ended = await endedMark(this.#client, index, this.#step);
+  async run(index: IndexLayout): Promise<BuildProgress> {
+    const ended = await endedMark(this.client, index, this.step);
     const registered = await this.#register(index, ended);
-    const startTs = await this.#client.timestamp(this.#step);
+    const snapshot = await this.client.snapshot(undefined, this.step);
     const stored = isComplete(registered) ? await this.#markIfWrong(index, registered) : registered;
     const ownMark = stored === registered ? ended : stored.spoiled;
-    if (stored.state !== "ready" || stored !== registered) await this.#waitForLeases();
+    if (stored.state !== "ready" || stored !== registered) await this.waitForLeases();
+    const { cluster } = internalsOf(snapshot);
+    this.#lead = isComplete(stored) ? undefined : new BuildLead(this, cluster, snapshot.timestamp);
+    const ofOther = await this.#takeLead(stored);
+    if (ofOther !== undefined) {
+      const isDone = isComplete(ofOther) && !ofOther.hasDuplicates && knowsFunction(ofOther, index);
+      return isDone ? { ...this.#counts } : await this.run(index);
+    }
+    try {
+      return await this.#finish(index, stored, ownMark, snapshot.timestamp);
+    } catch (error) {
+      await this.#lead?.giveUp();
+      throw error;
+    }
+  }
+
+  /** Steps 2 to 4. */
+  async #finish(
+    index: IndexLayout,
+    stored: StoredIndex,
+    ownMark: Mark | undefined,
+    startTs: bigint,
+  ): Promise<BuildProgress> {
     const { named, count } = await this.#makeExact(index, stored);
     const isRepair =
       stored.state === "ready" &&
       (ownMark !== undefined || this.#counts.added + this.#counts.removed > 0);
-    const built = await this.#change((old, t) => {
-      if (old?.id !== stored.id || old.state === "dropping") throw this.#overtaken();
+    await this.#lead?.stopRenewing();
+    const built = await this.change((old, t) => {
+      if (old?.id !== stored.id || old.state === "dropping") throw this.overtaken();
+      // A repair may have replaced another function's entries, and a resumed build has mixed them.
+      const isMixed = stored.state === "building" && !knowsFunction(old, index);
+      const exact = isRepair || isMixed ? { ...old, functions: undefined } : old;
       const next: StoredIndex = {
-        ...old,
+        ...(isMixed ? exact : withFunction(exact, index)),
+        builder: this.#lead?.without(old).builder,
         repaired: isRepair ? String(t.startTs) : old.repaired,
         hasDuplicates: count > 0 || undefined,
         spoiled: isSameMark(old.spoiled, ownMark) ? undefined : old.spoiled,
       };
       // The new id discards the progress, so the next build sees all corrections.
       if (count > 0 && old.state === "building") return { ...next, id: String(t.startTs) };
-      return { ...next, state: "ready", version: Math.max(old.version, this.#layout.version) };
+      return { ...next, state: "ready", version: Math.max(old.version, this.layout.version) };
     });
+    this.#lead = undefined;
     if (index.isUnique)
-      await this.#remove(this.#layout.notesOf(this.#name), built!.id, (_, notes) =>
+      await this.#remove(this.layout.notesOf(this.name), built!.id, (_, notes) =>
         notes.filter(({ value }) => BigInt(keyFromBytes(value)) < startTs).map(({ key }) => key),
       );
     if (built!.spoiled !== undefined) throw stillWritten(index);
     if (count === 0) return { ...this.#counts };
-    if (stored.state === "ready") await this.#waitForLeases();
+    if (stored.state === "ready") await this.waitForLeases();
     throw duplicatesError(index, named, count);
   }
 
-  async drop(): Promise<void> {
-    const dropping = await this.#change((old) => old && { ...old, state: "dropping" });
-    if (dropping !== undefined) await this.#waitForLeases();
-    await this.#change((old) => {
-      if (old !== undefined && old.id !== dropping?.id) throw this.#overtaken();
-      return undefined;
-    });
-    await this.#waitForLeases();
-    for (const range of [this.#layout.entriesOf(this.#name), this.#layout.notesOf(this.#name)])
-      await this.#removeAll(range);
-    await this.#client.delete(this.#progressKey, this.#options);
+  /** Returns the index if another build has ended this one's work meanwhile, in any way. */
+  async #takeLead(stored: StoredIndex): Promise<StoredIndex | undefined> {
+    const isSame = (now: StoredIndex): boolean =>
+      now.id === stored.id && now.state === stored.state && now.repaired === stored.repaired;
+    const showProgress = async (): Promise<void> => {
+      if (this.#onProgress !== undefined) this.#total ||= await this.#count(this.layout.records);
+      this.#counts.records = (await this.#progressOf(stored))?.records ?? this.#counts.records;
+      this.#report();
+    };
+    let hasWaited = false;
+    const ofOther = await this.#lead?.take(isSame, () => ((hasWaited = true), showProgress()));
+    if (hasWaited && ofOther !== undefined) await showProgress();
+    return ofOther;
   }
 
   /** A repair mends the first records first, so a sample would pass while the others are wrong. */
   async #markIfWrong(index: IndexLayout, stored: StoredIndex): Promise<StoredIndex> {
-    const options = this.#step;
-    const snapshot = await this.#client.snapshot(undefined, options);
+    const options = this.step;
+    const snapshot = await this.client.snapshot(undefined, options);
     const { cluster } = internalsOf(snapshot);
     const { offender } = await compareSample({ cluster, index, stored, snapshot, options });
     if (offender === undefined) return stored;
-    return (await this.#change((old, t) => {
-      if (old?.id !== stored.id) throw this.#overtaken();
+    return (await this.change((old, t) => {
+      if (old?.id !== stored.id) throw this.overtaken();
       if (old.spoiled !== undefined && isWritten(old.spoiled, t.startTs)) throw stillWritten(index);
-      return withMark(old, String(t.startTs), t.startTs);
+      return old.spoiled?.[CHANGED] === undefined ? withMark(old, CHANGED, t.startTs) : old;
     }))!;
   }
 
@@ -161,11 +164,11 @@ class Maintenance {
     ended: Mark | undefined,
     dropped?: string,
   ): Promise<StoredIndex> {
-    const { version, records } = this.#layout;
-    const stored = (await this.#change((old, t) => {
+    const { version, records } = this.layout;
+    const stored = (await this.change((old, t) => {
       if (old === undefined || old.id === dropped) return newIndex(index, t.startTs, "building");
       if (old.state === "dropping") return old;
-      const mismatch = mismatchOf(this.#layout, old);
+      const mismatch = mismatchOf(this.layout, old);
       if (mismatch !== undefined) throw new ClientError("refused", mismatch);
       // An earlier version has seen other values, and a restore has replaced them, so in both cases
       // the progress does not count.
@@ -180,19 +183,19 @@ class Maintenance {
       };
     }))!;
     if (stored.state === "dropping") {
-      await this.#waitForLeases();
+      await this.waitForLeases();
       return await this.#register(index, ended, stored.id);
     }
     // Entries that are known to be missing say nothing about a migration.
     if (stored.version >= version || stored.spoiled || stored.hasDuplicates) return stored;
     const test = (t: Transaction, batch: readonly Pair[]) =>
-      changesEntries(index, t, batch, this.#step);
-    for await (const isChanged of inBatches(this.#client, { ...records }, this.#options, test, [
+      changesEntries(index, t, batch, this.step);
+    for await (const isChanged of inBatches(this.client, { ...records }, this.options, test, [
       index,
     ])) {
       if (!isChanged) continue;
-      return (await this.#change((old, t) => {
-        if (old?.id !== stored.id) throw this.#overtaken();
+      return (await this.change((old, t) => {
+        if (old?.id !== stored.id) throw this.overtaken();
         return {
           ...newIndex(index, t.startTs, "building"),
           minVersion: version,
@@ -208,17 +211,16 @@ class Maintenance {
    * entries are missing.
    */
   async #makeExact(index: IndexLayout, stored: StoredIndex): Promise<Duplicates> {
-    const count = (range: KeyRange) => countRecords(this.#client, this.#layout, range, this.#step);
     const isResumed = (await this.#progressOf(stored)) !== undefined;
-    const entries = isResumed ? 0 : await count(index.entries);
+    const entries = isResumed ? 0 : await this.#count(index.entries);
     if (entries > 0 || this.#onProgress !== undefined)
-      this.#total = await count(this.#layout.records);
+      this.#total = await this.#count(this.layout.records);
     const survey = 2 * entries > this.#total ? await this.#survey(index) : undefined;
     const isSuspect = survey === undefined ? () => true : survey.isSuspect;
     const memory = new EntryMemory();
     if (entries > 0 && isSuspect !== undefined)
       this.#counts.removed = await this.#remove(index.entries, stored.id, (t, batch) =>
-        staleEntries(index, t, batch.filter(isSuspect), this.#step, memory),
+        staleEntries(index, t, batch.filter(isSuspect), this.step, memory),
       );
     if (survey !== undefined && survey.missing + survey.duplicates === 0)
       return { named: [], count: 0 };
@@ -228,7 +230,7 @@ class Maintenance {
   }
 
   #survey(index: IndexLayout): Promise<Survey> {
-    return surveyIndex(this.#client, index, this.#step, (records) => {
+    return surveyIndex(this.client, index, this.step, (records) => {
       this.#counts.records = records;
       this.#report();
     });
@@ -237,24 +239,30 @@ class Maintenance {
   async #fill(index: IndexLayout, stored: StoredIndex, isSorted: boolean): Promise<Duplicates> {
     const { id, state } = stored;
     const counts = this.#counts;
-    const { start } = this.#layout.records;
+    const { start } = this.layout.records;
     // Later records come from writers that maintain the index.
-    const snapshot = await this.#client.snapshot(undefined, this.#step);
-    const range: Cursor = await upToLastKey(snapshot, this.#layout.records, this.#step);
+    const snapshot = await this.client.snapshot(undefined, this.step);
+    const range: Cursor = await upToLastKey(snapshot, this.layout.records, this.step);
     const found = { named: [] as Duplicate[], count: 0 };
     const save = async (t: Transaction, end: Key, records: number): Promise<void> => {
       if (state !== "building" || found.count > 0) return;
       const progress: Progress = { id, next: end.slice(start.length), records };
-      await t.put(this.#progressKey, JSON.stringify(progress));
+      // A build that has lost the lead must not set the position back.
+      const bytes = await t.get(this.progressKey, this.step);
+      const saved = bytes && (parseJson(bytes) as Progress);
+      if (saved?.id === id && saved.next >= progress.next) return;
+      await t.put(this.progressKey, JSON.stringify(progress));
     };
     const advance = async (records: number): Promise<void> => {
       counts.records = records;
       this.#report();
-      if (found.count === 0) await this.#follow(stored, range);
+      if (this.#lead?.isLost !== true) return;
+      await this.#takeLead(stored);
+      if (found.count === 0) await this.#resume(stored, range);
     };
     const audit = async (t: Transaction, batch: readonly Pair[]) => {
-      await this.#requireId(t, id);
-      const { missing, duplicates } = await auditRecords(index, t, batch, this.#step);
+      await this.requireId(t, id);
+      const { missing, duplicates } = await auditRecords(index, t, batch, this.step);
       for (const [entry, record] of missing) await writerOf(t).putEntry(index, entry, record);
       for (const { entry } of duplicates)
         await t.put(keyToBytes(index.noteOf(entry)), String(t.startTs));
@@ -265,7 +273,7 @@ class Maintenance {
     };
     /** Audits at least the records before `end`, and at least so many batches. */
     const auditUpTo = async (end: Key, batches: number): Promise<void> => {
-      for await (const batch of inBatches(this.#client, range, this.#options, audit, [index])) {
+      for await (const batch of inBatches(this.client, range, this.options, audit, [index])) {
         counts.added += batch.added;
         found.named.push(...batch.duplicates.slice(0, MAX_NAMED_DUPLICATES - found.named.length));
         found.count += batch.duplicates.length;
@@ -274,13 +282,13 @@ class Maintenance {
       }
       range.start = range.end;
     };
-    await this.#follow(stored, range);
+    await this.#resume(stored, range);
     if (!isSorted) await auditUpTo(range.end, 0);
     const prepare: Prepare = async (t, end) => {
-      await this.#requireId(t, id);
+      await this.requireId(t, id);
       if (end !== undefined) await save(t, end.next, counts.records + end.records);
     };
-    const runs = new SortedRuns(this.#client, index, this.#options);
+    const runs = new SortedRuns(this.client, index, this.options);
     for (let failures = 0; range.start < range.end;) {
       const run = await runs.write(range, prepare).catch((error: unknown) => {
         throw afterEffects(error);
@@ -295,38 +303,21 @@ class Maintenance {
     return found;
   }
 
-  /** Skips what another build has done. While that one advances, batches would only conflict. */
-  async #follow(stored: StoredIndex, range: { start: Key }): Promise<void> {
-    for (let progress; (progress = await this.#progressOf(stored)) !== undefined;) {
-      const next = (this.#layout.records.start + progress.next) as Key;
-      if (next <= range.start) return;
-      range.start = next;
-      this.#counts.records = progress.records;
-      this.#report();
-      await this.#pause();
-    }
+  /** Skips what an earlier build has done. */
+  async #resume(stored: StoredIndex, range: { start: Key }): Promise<void> {
+    const progress = await this.#progressOf(stored);
+    const next = (this.layout.records.start + (progress?.next ?? "")) as Key;
+    if (progress === undefined || next <= range.start) return;
+    range.start = next;
+    this.#counts.records = progress.records;
+    this.#report();
   }
 
   /** A repair always begins anew, because the damage may lie anywhere. */
   async #progressOf({ id, state }: StoredIndex): Promise<Progress | undefined> {
-    const bytes = await this.#client.get(this.#progressKey, this.#step);
+    const bytes = await this.client.get(this.progressKey, this.options);
     const progress = bytes && (parseJson(bytes) as Progress);
     return state !== "ready" && progress?.id === id ? progress : undefined;
-  }
-
-  /** Deletes all keys of `range`, while the index is absent. */
-  #removeAll(range: KeyRange): Promise<number> {
-    const remove = async (t: Transaction, pairs: readonly Pair[]): Promise<number> => {
-      await this.#requireId(t, undefined);
-      for (const { key } of pairs) await t.delete(keyToBytes(key));
-      return pairs.length;
-    };
-    return deleteByStores(range, {
-      transact: (body, retry) => this.#client.transaction(body, retry),
-      options: this.#options,
-      inBatches: (rest) => inBatches(this.#client, rest, this.#options, remove),
-      accepts: (t) => this.#requireId(t, undefined).then(() => true),
-    });
   }
 
   /** Deletes the keys of `range` that `select` returns, and returns their number. */
@@ -336,46 +327,22 @@ class Maintenance {
     select: (t: Transaction, entries: readonly Pair[]) => Key[] | Promise<Key[]>,
   ): Promise<number> {
     const remove = async (t: Transaction, entries: readonly Pair[]): Promise<number> => {
-      await this.#requireId(t, id);
+      await this.requireId(t, id);
       const keys = await select(t, entries);
       for (const key of keys) await t.delete(keyToBytes(key));
       return keys.length;
     };
     let removed = 0;
-    for await (const count of inBatches(this.#client, { ...range }, this.#options, remove))
+    for await (const count of inBatches(this.client, { ...range }, this.options, remove))
       removed += count;
     return removed;
   }
 
-  /** Lets `t` commit only while the index has this id, or with undefined while it is absent. */
-  async #requireId(t: Transaction, id: string | undefined): Promise<void> {
-    await writerOf(t).definitions.forWrite(this.#layout, this.#step, ({ indexes }) =>
-      storedOf(indexes, this.#name)?.id === id ? undefined : this.#overtaken().message,
-    );
+  #count(range: KeyRange): Promise<number> {
+    return countRecords(this.client, this.layout, range, this.options);
   }
 
   #report(): void {
     this.#onProgress?.({ ...this.#counts, total: Math.max(this.#total, this.#counts.records) });
-  }
-
-  #waitForLeases(): Promise<void> {
-    return waitForLeases(this.#client, `index ${this.#name} of ${this.#layout.title}`, this.#step);
-  }
-
-  async #pause(): Promise<void> {
-    await pause(await clusterOf(this.#client, this.#step), FOLLOW_MS, this.#step);
-  }
-
-  #change(change: IndexChange): Promise<StoredIndex | undefined> {
-    return changeIndex(this.#client, this.#layout, this.#options, { name: this.#name, change });
-  }
-
-  get #progressKey(): Uint8Array {
-    return keyToBytes(this.#layout.progressKeyOf(this.#name));
-  }
-
-  #overtaken(): ClientError {
-    const index = `index ${this.#name} of ${this.#layout.title}`;
-    return new ClientError("refused", `another call has dropped ${index}, or registered it anew`);
   }
 }

@@ -1,5 +1,4 @@
 /** Compares a stored collection with its declaration. It changes nothing. */
-import { unreachable } from "../../base/assert.ts";
 import { keyToBytes } from "../../base/bytes.ts";
 import type { Pair } from "../bytes.ts";
 import { ClientError } from "../errors.ts";
@@ -7,29 +6,44 @@ import type { ReadOptions } from "../reads/snapshot.ts";
 import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
 import { changesEntries } from "./audit.ts";
 import { firstKey, inBatches, type Reader, stepOptions } from "./batches.ts";
+import { compareAll } from "./comparison.ts";
+import { findDuplicates } from "./duplicate-search.ts";
+import { duplicateText } from "./errors.ts";
+import { beforeVersion, decide, decideRepair, type Decision } from "./index-plan.ts";
+import { clusterOf } from "./leases.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
 import type { IndexPlan, MigrateOptions, MigrationPlan } from "./migration-types.ts";
 import { ownRecords } from "./nesting.ts";
 import { countRecords } from "./counts.ts";
-import { decodeDefinition, mismatchOf, type StoredIndex, storedOf } from "./stored-index.ts";
+import {
+  decodeDefinition,
+  isComplete,
+  mismatchOf,
+  type StoredIndex,
+  storedOf,
+} from "./stored-index.ts";
 
 /** What a pass over the records has found. */
 interface Survey {
   old: number;
   unreadable: number;
-  /** The error of the first unreadable record. */
-  problem?: string;
+  /** The errors of the first unreadable records. */
+  readonly problems: string[];
   /** The names of the indexes whose entries a migration changes. */
   readonly changed: Set<string>;
 }
 
-/** The plan of one index, with its sentences. */
-interface Decision extends IndexPlan {
-  readonly note?: string;
-  readonly refused?: string;
-  readonly obstacle?: string;
+/** A plan, with the definition on which it rests. */
+export interface Planned {
+  readonly layout: Layout;
+  readonly plan: MigrationPlan;
+  readonly stored: readonly StoredIndex[];
+  readonly dropped: readonly string[];
+  /** Whether it has another obstacle than duplicates. */
+  readonly isRefused: boolean;
 }
 
+const MAX_NAMED_PROBLEMS = 20;
 const BUILDS: ReadonlySet<IndexPlan["action"]> = new Set(["build", "repair", "rebuild"]);
 
 export async function planMigration(
@@ -37,33 +51,53 @@ export async function planMigration(
   layout: Layout,
   options: MigrateOptions,
   retry: RetryOptions,
-): Promise<MigrationPlan> {
+): Promise<Planned> {
   const { title, version } = layout;
   const { timeoutMs, signal, priority } = retry;
   const read = { timeoutMs, signal, priority };
-  const bytes = await client.get(keyToBytes(layout.definitionKey), read);
-  const stored = bytes === undefined ? [] : decodeDefinition(title, bytes).indexes;
-  const records = await countRecords(client, layout, layout.records, read);
-  const survey: Survey = { old: 0, unreadable: 0, changed: new Set() };
+  const bytes = await client.get(keyToBytes(layout.definitionKey), retry);
+  const { indexes: stored = [], dropped = [] } = bytes ? decodeDefinition(title, bytes) : {};
+  const records = await countRecords(client, layout, layout.records, retry);
+  const survey: Survey = { old: 0, unreadable: 0, problems: [], changed: new Set() };
+  /** The names of the indexes whose entries differ from what their functions give. */
+  const differing = new Set<string>();
   const decisionOf = (name: string): Decision =>
     (options.repairOnly === true ? decideRepair : decide)(
-      { layout, name, stored: storedOf(stored, name), isChanged: survey.changed.has(name) },
+      {
+        layout,
+        name,
+        stored: storedOf(stored, name),
+        isChanged: survey.changed.has(name),
+        differs: differing.has(name),
+      },
       options,
     );
-  const names = new Set([...layout.indexes.keys(), ...stored.map(({ name }) => name)]);
-  if (options.repairOnly !== true) {
-    for (const name of await namesOfEntries(client, layout, read)) names.add(name);
-    const declared = [...layout.indexes.values()];
-    const built = declared.filter(({ name }) => BUILDS.has(decisionOf(name).action));
-    const outdated = declared.filter(({ name }) => decisionOf(name).state === "outdated");
-    const report = (done: number): void =>
+  const reportFor =
+    (index?: string) =>
+    (done: number): void =>
       options.onProgress?.({
         collection: title,
         step: "plan",
+        ...(index !== undefined && { index }),
         done,
         total: Math.max(done, records),
       });
-    await surveyRecords(client, layout, { built, outdated, survey, report }, retry);
+  const names = new Set([...layout.indexes.keys(), ...stored.map(({ name }) => name)]);
+  const declared = options.repairOnly === true ? [] : [...layout.indexes.values()];
+  const isBuilt = ({ name }: IndexLayout): boolean => BUILDS.has(decisionOf(name).action);
+  if (options.repairOnly !== true) {
+    for (const name of await namesOfEntries(client, layout, read)) names.add(name);
+    const outdated = declared.filter(({ name }) => decisionOf(name).state === "outdated");
+    const subjects = { built: declared.filter(isBuilt), outdated, survey, report: reportFor() };
+    await surveyRecords(client, layout, subjects, retry);
+  }
+  // A record that cannot be indexed would also seem to show a changed function.
+  for (const index of survey.unreadable === 0 ? declared : []) {
+    const { name } = index;
+    const own = storedOf(stored, name);
+    if (!own || !isComplete(own) || mismatchOf(layout, own) || survey.changed.has(name)) continue;
+    const check = { cluster: await clusterOf(client, read), index, stored: own, options: read };
+    if ((await compareAll(client, check, reportFor(name))) !== undefined) differing.add(name);
   }
   const decisions = Array.from(names, decisionOf);
   const hasWriteAs = layout.codec.encodeOlder !== undefined;
@@ -74,15 +108,34 @@ export async function planMigration(
   if (survey.old > 0 && hasWriteAs)
     notes.push(`The old records of ${title} stay as they are, because it declares \`writeAs\`.`);
   if (rewrites)
-    refused.push(`A declaration of ${title} before version ${version} cannot read its records.`);
+    refused.push(`${beforeVersion(layout)} will fail when it reads a rewritten record.`);
   if (survey.unreadable > 0)
     obstacles.push(
-      `The declaration of ${title} cannot read or index ${survey.unreadable} of its records. ` +
-        `The first is this: ${survey.problem}.`,
+      `The declaration of ${title} cannot read, convert or index ${survey.unreadable} of its ` +
+        `records. The first is this: ${survey.problems[0]}.`,
+      ...survey.problems.slice(1).map((problem) => `Another is this: ${problem}.`),
     );
+  const isRefused = obstacles.length > 0;
+  const duplicates: string[] = [];
+  for (const index of declared.filter(({ isUnique }) => isUnique)) {
+    const { state, action } = decisionOf(index.name);
+    // The entries of an outdated index have been compared, unless it has to be rebuilt.
+    const getsEntries = state === "outdated" ? action === "rebuild" : BUILDS.has(action);
+    if (!getsEntries && state !== "changed") continue;
+    const { named, values } = await findDuplicates(client, index, retry, reportFor(index.name));
+    if (values === 0) continue;
+    duplicates.push(...named.map((one) => duplicateText(index, one)));
+    const found = `The unique ${index.title} would have duplicates of ${values} ${values === 1 ? "value" : "values"}`;
+    // The repair of an index that has them already still makes it serve all other values.
+    if (state === "marked" || state === "duplicates")
+      notes.push(`${found}, so the migration will fail after the repairs: change or delete them.`);
+    else obstacles.push(`${found}: change or delete those records with the running release.`);
+  }
   const indexes = decisions.map(({ name, state, action }) => ({ name, state, action }));
   const counts = { records, oldRecords: survey.old };
-  return { collection: title, version, ...counts, rewrites, indexes, notes, refused, obstacles };
+  const sentences = { notes, refused, obstacles, duplicates };
+  const plan = { collection: title, version, ...counts, rewrites, indexes, ...sentences };
+  return { layout, plan, stored, dropped, isRefused };
 }
 
 /** The indexes that have entries. A drop deletes these after the definition has lost the index. */
@@ -105,8 +158,9 @@ async function namesOfEntries(
 }
 
 /**
- * Decodes every record, and computes its entries in the `built` indexes. A build would find the
- * same faults, but only after it has registered its index, which refuses the previous declaration.
+ * Decodes every record, computes its entries in the `built` indexes, and encodes an old one as its
+ * rewrite would. The migration would find the same faults, but only after it has made changes that
+ * refuse the previous declaration.
  */
 async function surveyRecords(
   client: TxnClient,
@@ -137,7 +191,12 @@ async function surveyRecords(
         codec.checkKey(key);
         const decoded = codec.decode(key, value);
         for (const index of built) index.entriesOf(key, decoded);
-        if (own.has(record) && codec.isOld?.(key, value) === true) old.push(record);
+        if (!own.has(record) || codec.isOld?.(key, value) !== true) continue;
+        const rewritten = codec.encodeOlder
+          ? decoded
+          : codec.decode(key, codec.encode(key, decoded));
+        for (const index of layout.indexes.values()) index.entriesOf(key, rewritten);
+        old.push(record);
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
         problems.push(error.message);
@@ -153,103 +212,7 @@ async function surveyRecords(
   for await (const batch of inBatches(client, { ...layout.records }, retry, examine, outdated)) {
     survey.old += batch.old;
     survey.unreadable += batch.problems.length;
-    if (batch.problems.length > 0) survey.problem ??= batch.problems[0]!;
+    survey.problems.push(...batch.problems.slice(0, MAX_NAMED_PROBLEMS - survey.problems.length));
     report((done += batch.seen));
   }
-}
-
-function stateOf(
-  layout: Layout,
-  name: string,
-  stored: StoredIndex | undefined,
-): IndexPlan["state"] {
-  if (stored === undefined) return layout.indexes.has(name) ? "missing" : "dropping";
-  if (!layout.indexes.has(name)) return "undeclared";
-  if (stored.state === "dropping") return "dropping";
-  if (mismatchOf(layout, stored) !== undefined) return "different";
-  if (stored.state === "building") return "building";
-  if (stored.spoiled !== undefined) return "marked";
-  if (stored.hasDuplicates === true) return "duplicates";
-  return stored.version < layout.version ? "outdated" : "ready";
-}
-
-interface Subject {
-  readonly layout: Layout;
-  readonly name: string;
-  readonly stored: StoredIndex | undefined;
-  /** Whether a migration changes the entries. */
-  readonly isChanged: boolean;
-}
-
-function decide({ layout, name, stored, isChanged }: Subject, options: MigrateOptions): Decision {
-  const state = stateOf(layout, name, stored);
-  const index = `index ${name} of ${layout.title}`;
-  const plan = (action: IndexPlan["action"]): IndexPlan => ({ name, state, action });
-  const waits = layout.indexes.get(name)?.isStaged === true && options.staged !== true;
-  const note = `The ${index} is staged, so only the option \`staged\` builds it.`;
-  switch (state) {
-    case "ready":
-      return plan("none");
-    case "marked":
-    case "duplicates":
-      return plan("repair");
-    case "outdated":
-      if (!isChanged) return plan("repair");
-      return {
-        ...plan("rebuild"),
-        note: outageOf(layout.indexes.get(name)!),
-        refused: `A declaration before version ${layout.version} cannot write records or read the ${index}, because a migration changes its entries.`,
-      };
-    case "missing":
-    case "building":
-    case "dropping":
-      if (!layout.indexes.has(name)) {
-        const left = `The dropped ${index} still has entries, which the option \`drop\` deletes.`;
-        return options.drop === true ? plan("drop") : { ...plan("none"), note: left };
-      }
-      if (waits) return { ...plan("none"), note };
-      return {
-        ...plan("build"),
-        refused: `A declaration without the ${index} cannot write records.`,
-      };
-    case "undeclared":
-      if (options.drop === true)
-        return { ...plan("drop"), refused: `No declaration can read the ${index}.` };
-      return {
-        ...plan("none"),
-        obstacle: `The stored ${index} is not declared, so this declaration cannot write records: declare it, or remove it with the option \`drop\`.`,
-      };
-    case "different":
-      if (layout.version < stored!.minVersion)
-        return {
-          ...plan("none"),
-          obstacle: `The ${index} was built for version ${stored!.minVersion}, but version ${layout.version} is declared: use the latest declaration.`,
-        };
-      if (options.drop !== true)
-        return {
-          ...plan("none"),
-          obstacle: `The stored ${index} has another key or uniqueness than the declared one: give that a new name, or replace the stored one with the option \`drop\`.`,
-        };
-      if (waits) return { ...plan("drop"), note, refused: `No declaration can read the ${index}.` };
-      return {
-        ...plan("rebuild"),
-        refused: `A declaration with the previous ${index}, or without it, cannot write records.`,
-      };
-    default:
-      return unreachable(state);
-  }
-}
-
-const outageOf = ({ title, isUnique, isStaged }: IndexLayout): string =>
-  `Until it is rebuilt, the ${title} refuses reads${isUnique && !isStaged ? ", and all puts and inserts" : ""}.`;
-
-function decideRepair({ layout, name, stored }: Subject): Decision {
-  const state = stateOf(layout, name, stored);
-  if (state === "marked") return { name, state, action: "repair" };
-  if (stored?.spoiled === undefined || stored.state === "dropping")
-    return { name, state, action: "none" };
-  const why =
-    state === "building" ? "its build has not ended" : "it is not declared as it is stored";
-  const note = `The index ${name} of ${layout.title} stays marked, because ${why}.`;
-  return { name, state, action: "none", note };
 }

@@ -9,10 +9,12 @@ export interface MigrateOptions extends MaintenanceOptions {
   readonly staged?: boolean | undefined;
   /** Drops each stored index that is not declared, and replaces one that is declared otherwise. */
   readonly drop?: boolean | undefined;
+  /** Says that no process has an index's old function, so that a `changed` index is repaired. */
+  readonly oldStopped?: boolean | undefined;
   /** Only repairs the indexes that a partial restore or import has marked. */
   readonly repairOnly?: boolean | undefined;
-  /** Called once, before anything is changed. */
-  readonly onPlan?: ((plans: readonly MigrationPlan[]) => void) | undefined;
+  /** Called once, and awaited, before anything is changed. If it throws, nothing is. */
+  readonly onPlan?: ((plans: readonly MigrationPlan[]) => unknown) | undefined;
   /** Called at the start of each step, and after each of its batches. */
   readonly onProgress?: ((progress: MigrationProgress) => void) | undefined;
 }
@@ -33,17 +35,22 @@ export interface MigrationPlan {
   readonly indexes: readonly IndexPlan[];
   /** Sentences that say what is left as it is, or is unavailable meanwhile. */
   readonly notes: readonly string[];
-  /** Sentences that say which declarations are refused afterwards. */
+  /** Sentences that say which running releases would fail afterwards. */
   readonly refused: readonly string[];
   /** Sentences that say why the plan cannot be carried out. `migrate` then changes nothing. */
   readonly obstacles: readonly string[];
+  /** Up to 20 values that several records have, for each unique index. `migrate` then fails. */
+  readonly duplicates: readonly string[];
 }
 
 /** One index of a `MigrationPlan`. */
 export interface IndexPlan {
   /** The name of the index. */
   readonly name: string;
-  /** An index is `outdated` if only an earlier version of the collection has built it. */
+  /**
+   * An index is `outdated` if only an earlier version of the collection has built it, and `changed`
+   * if its function gives other entries than the stored ones.
+   */
   readonly state:
     | "ready"
     | "missing"
@@ -52,6 +59,7 @@ export interface IndexPlan {
     | "marked"
     | "duplicates"
     | "outdated"
+    | "changed"
     | "undeclared"
     | "different";
   /** During a `rebuild`, the index cannot be read. */

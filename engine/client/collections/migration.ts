@@ -1,12 +1,14 @@
 /**
  * Brings stored collections to their declarations, under traffic.
  *
- * It plans all collections before it changes one (`migration-plan.ts`). In each, it then drops
- * indexes, builds them, and rewrites old records. The order matters: a stored index that is not
- * declared refuses the rewrites, and so does a unique one that is not built. Also, only an old
- * record shows a build that a migration changes its entries.
+ * It plans all collections before it changes one (`migration-plan.ts`). It then builds the indexes
+ * of all collections, drops the undeclared ones, and rewrites old records. The order matters. Only
+ * the builds can be taken back, which a failure does, so that the running release can write again.
+ * A stored index that is not declared refuses the rewrites, and so does a unique one that is not
+ * built. Also, only an old record shows a build that a migration changes its entries.
  *
- * It stores nothing of its own. A repeated call finds what is left to do.
+ * It stores nothing of its own. A repeated call finds what is left to do. Concurrent calls share
+ * each build (`build-lead.ts`), and drop only the very index that they have planned to drop.
  */
 import type { Pair } from "../bytes.ts";
 import { ClientError } from "../errors.ts";
@@ -14,15 +16,24 @@ import { expiringAt } from "../txn/internal-options.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
 import { inBatches, stepOptions } from "./batches.ts";
+import { storeComparison } from "./comparison.ts";
+import { dropAsPlanned } from "./drop.ts";
+import { IndexWork } from "./index-work.ts";
 import type { Layout } from "./layout.ts";
-import { buildIndex, dropIndex } from "./maintenance.ts";
-import { planMigration } from "./migration-plan.ts";
+import { buildIndex } from "./maintenance.ts";
+import { type Planned, planMigration } from "./migration-plan.ts";
 import type { IndexPlan, MigrateOptions, MigrationPlan } from "./migration-types.ts";
 import { ownRecords } from "./nesting.ts";
 import { putRecord } from "./records.ts";
 import { newestSnapshot } from "./relied-definitions.ts";
+import { knowsFunction, storedOf } from "./stored-index.ts";
 import { internalsOf } from "./targets.ts";
 import { writerOf } from "./writer.ts";
+
+/** One index of a plan. */
+interface Step extends IndexPlan {
+  readonly of: Planned;
+}
 
 export async function migrateCollections(
   client: TxnClient,
@@ -30,56 +41,118 @@ export async function migrateCollections(
   options: MigrateOptions = {},
 ): Promise<readonly MigrationPlan[]> {
   internalsOf(client);
-  const plans: MigrationPlan[] = [];
+  const all: Planned[] = [];
   for (const layout of layouts)
-    plans.push(await planMigration(client, layout, options, retryOf(options)));
-  options.onPlan?.(plans);
+    all.push(await planMigration(client, layout, options, retryOf(options)));
+  const plans = all.map(({ plan }) => plan);
+  await options.onPlan?.(plans);
   if (options.dryRun === true) return plans;
   const obstacles = plans.flatMap((plan) => plan.obstacles);
-  if (obstacles.length > 0)
-    throw new ClientError(
-      "refused",
-      ["the migration has changed nothing.", ...obstacles].join("\n"),
-    );
-  // Duplicates need the user's decision, and must not keep the other indexes from their repair.
-  const duplicates: ClientError[] = [];
-  for (const [i, layout] of layouts.entries()) {
-    const plan = plans[i]!;
-    const before = duplicates.length;
-    for (const index of plan.indexes) await dropIfPlanned(client, layout, index, options);
-    for (const index of plan.indexes)
-      await buildIfPlanned(client, layout, index, options).catch((error: unknown) => {
-        if (!(error instanceof ClientError) || error.reason !== "exists") throw error;
-        duplicates.push(error);
-      });
-    if (plan.rewrites && duplicates.length === before)
-      await rewriteRecords(client, layout, plan.oldRecords, options);
+  if (obstacles.length > 0) {
+    const duplicates = plans.flatMap((plan) => plan.duplicates);
+    const text = ["the migration has changed nothing.", ...obstacles, ...duplicates].join("\n");
+    throw new ClientError(all.some(({ isRefused }) => isRefused) ? "refused" : "exists", text);
   }
-  const [first, ...others] = duplicates;
-  if (first === undefined) return plans;
-  for (const { message } of others) first.message += `\n${message}`;
-  throw first;
+  const steps = all.flatMap((of) => of.plan.indexes.map((index) => ({ ...index, of })));
+  await buildAll(client, steps, options);
+  for (const step of steps) if (step.action === "drop") await dropStored(client, step, options);
+  for (const { layout, plan } of all)
+    if (plan.rewrites) await rewriteRecords(client, layout, plan.oldRecords, options);
+  return plans;
 }
 
-async function dropIfPlanned(
+/** Repairs come first. They refuse no release, so a failure need not take them back. */
+async function buildAll(
   client: TxnClient,
-  layout: Layout,
-  { name, state, action }: IndexPlan,
+  steps: readonly Step[],
   options: MigrateOptions,
 ): Promise<void> {
-  if (action !== "drop" && !(action === "rebuild" && state === "different")) return;
-  const collection = layout.title;
-  options.onProgress?.({ collection, step: "drop", index: name, done: 0, total: undefined });
-  await dropIndex(client, layout, name, retryOf(options));
+  // Duplicates need the user's decision, and must not keep the other indexes from their repair.
+  let duplicates: ClientError | undefined;
+  for (const step of steps) {
+    await storeComparisonOf(client, step, options);
+    if (step.action !== "repair") continue;
+    await build(client, step, options).catch((error: unknown) => {
+      if (!(error instanceof ClientError) || error.reason !== "exists") throw error;
+      if (duplicates === undefined) duplicates = error;
+      else duplicates.message += `\n${error.message}`;
+    });
+  }
+  if (duplicates !== undefined) throw duplicates;
+  const begun: Step[] = [];
+  try {
+    for (const step of steps) {
+      if (step.action !== "build" && step.action !== "rebuild") continue;
+      if (step.state === "different") await dropStored(client, step, options);
+      begun.push(step);
+      await build(client, step, options);
+    }
+  } catch (error) {
+    if (error instanceof ClientError && begun.length > 0)
+      await takeBack(client, begun, error, options);
+    throw error;
+  }
 }
 
-async function buildIfPlanned(
+/**
+ * Drops the new indexes if records have failed a build, and adds the outcome to `failure`. After
+ * any other failure they stay, because a concurrent call may go on, and a repeated one continues.
+ */
+async function takeBack(
   client: TxnClient,
-  layout: Layout,
-  { name, action }: IndexPlan,
+  begun: readonly Step[],
+  failure: ClientError,
+  options: MigrateOptions,
+): Promise<void> {
+  const [first, ...others] = failure.message.split("\n");
+  const names = begun.map(({ name, of }) => `${name} of ${of.layout.title}`).join(", ");
+  const say = (text: string): void => {
+    failure.message = [`${first}. ${text}`, ...others].join("\n");
+  };
+  const last = begun.at(-1)!;
+  const isOfRecords = failure.reason === "exists" || failure.reason === "misuse";
+  if (!isOfRecords && workOf(client, last, options).isOvertaken(failure)) return;
+  say(
+    `A release that lacks one of these indexes may be unable to write: ${names}. Repeat the ` +
+      "migration, or migrate to the previous declarations with the option `drop`",
+  );
+  if (!isOfRecords) return;
+  try {
+    for (const step of begun) {
+      const isForgotten = step.action === "build" && !step.of.dropped.includes(step.name);
+      await dropAsPlanned(workOf(client, step, options), { isPlanned: () => true, isForgotten });
+    }
+    say(`The migration has removed its new indexes again, so the running release can write`);
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+  }
+}
+
+/** Spares the processes the comparison that the plan has made. A mismatch marks the index. */
+async function storeComparisonOf(
+  client: TxnClient,
+  { name, state, of }: Step,
+  options: MigrateOptions,
+): Promise<void> {
+  const [index, stored] = [of.layout.indexes.get(name), storedOf(of.stored, name)];
+  if (!index || !stored || options.repairOnly === true) return;
+  if (state === "changed" || (state === "ready" && !knowsFunction(stored, index)))
+    await storeComparison(client, index, stored, state === "ready", retryOf(options));
+}
+
+async function dropStored(client: TxnClient, step: Step, options: MigrateOptions): Promise<void> {
+  const { name, of } = step;
+  const collection = of.layout.title;
+  options.onProgress?.({ collection, step: "drop", index: name, done: 0, total: undefined });
+  const planned = storedOf(of.stored, name)?.id;
+  await dropAsPlanned(workOf(client, step, options), { isPlanned: ({ id }) => id === planned });
+}
+
+async function build(
+  client: TxnClient,
+  { name, action, of: { layout } }: Step,
   { onProgress, ...options }: MigrateOptions,
 ): Promise<void> {
-  if (action === "none" || action === "drop") return;
   const step = action === "repair" ? "repair" : "build";
   const of = { collection: layout.title, step, index: name } as const;
   onProgress?.({ ...of, done: 0, total: undefined });
@@ -88,6 +161,9 @@ async function buildIfPlanned(
     onProgress: onProgress && (({ records, total }) => onProgress({ ...of, done: records, total })),
   });
 }
+
+const workOf = (client: TxnClient, { name, of }: Step, options: MigrateOptions): IndexWork =>
+  new IndexWork(client, of.layout, name, options);
 
 /** A batch writes the records that it has read, so it conflicts with a concurrent change. */
 async function rewriteRecords(

@@ -6,26 +6,25 @@
 import { type Key, keyAfter } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Pair } from "../bytes.ts";
-import type { SerializableReads } from "../commit/serializable.ts";
+import type { ReadNotes } from "../ports.ts";
 import type { View } from "./view.ts";
 
-/** Undefined unless the view is that of a serializable transaction. */
+/** Undefined unless a serializable commit validates the reads of the view. */
 export function receivedRowsOf(
   view: View,
   range: KeyRange,
   reverse: boolean,
 ): ReceivedRows | undefined {
-  const reads = view.own?.writer.parts.serializable;
-  return reads && new ReceivedRows(view, reads, range, reverse);
+  return view.reads && new ReceivedRows(view, view.reads, range, reverse);
 }
 
 export class ReceivedRows {
   readonly #view: View;
-  readonly #reads: SerializableReads;
+  readonly #reads: ReadNotes;
   readonly #range: KeyRange;
   readonly #reverse: boolean;
 
-  constructor(view: View, reads: SerializableReads, range: KeyRange, reverse: boolean) {
+  constructor(view: View, reads: ReadNotes, range: KeyRange, reverse: boolean) {
     this.#view = view;
     this.#reads = reads;
     this.#range = range;
@@ -63,6 +62,6 @@ export class ReceivedRows {
       this.#reverse ? { start: entry.key, end } : { start, end: keyAfter(entry.key) },
     );
     const record = index.recordOf(entry);
-    if (!own!.writes.overrides(record)) this.#reads.addKey(record);
+    if (own?.writes.overrides(record) !== true) this.#reads.addKey(record);
   }
 }

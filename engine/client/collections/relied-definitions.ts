@@ -8,6 +8,7 @@ import { Timestamp } from "../../base/timestamp.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { causedBy, ClientError } from "../errors.ts";
 import type { ReadOptions, Snapshot } from "../reads/snapshot.ts";
+import type { Cluster } from "../routing/cluster.ts";
 import type { TransactionInternals } from "../txn/internals.ts";
 import { TxnClient } from "../txn/txn-client.ts";
 import { stateOf } from "./connection-state.ts";
@@ -79,13 +80,10 @@ export class ReliedDefinitions {
     );
   }
 
-  /** The cached definition, if half of its lease is left for the commit. */
   freshInCache(layout: Layout): Definition | undefined {
     const { cluster } = this.#parts;
     const cached = cachedDefinition(cluster, layout);
-    return cached && cluster.placement.latest - cached.readTs < LEASE_TIMESTAMPS / 2n
-      ? cached
-      : undefined;
+    return cached && isFresh(cluster, cached) ? cached : undefined;
   }
 
   /**
@@ -164,6 +162,10 @@ export class ReliedDefinitions {
     }
   }
 }
+
+/** Whether half of the lease is left for a commit. */
+export const isFresh = ({ placement }: Cluster, { readTs }: Definition): boolean =>
+  placement.latest - readTs < LEASE_TIMESTAMPS / 2n;
 
 /** A snapshot that follows the transaction's start and all its locks, and needs no call to PD. */
 export const newestSnapshot = ({ cluster, snapshotAt }: TransactionInternals): Snapshot =>

@@ -46,7 +46,7 @@ export interface Ends {
   readonly last: Batch;
 }
 
-interface Computed {
+export interface Computed {
   readonly record: Pair;
   readonly entries: ReadonlySet<Key>;
 }
@@ -192,7 +192,7 @@ async function listedRecords(
 }
 
 /** A record that the codec rejects fails its own reads, and must not fail those of others. */
-function computedFor(index: IndexLayout, record: Pair): Computed | undefined {
+export function computedFor(index: IndexLayout, record: Pair): Computed | undefined {
   try {
     return { record, entries: index.entriesOfPair(record) };
   } catch {
@@ -212,8 +212,12 @@ function witnessesAmong(computed: readonly Computed[]): Computed[] {
   });
 }
 
-const pointsTo = (index: IndexLayout, entry: Pair | undefined, record: Key): boolean =>
+export const pointsTo = (index: IndexLayout, entry: Pair | undefined, record: Key): boolean =>
   entry !== undefined && index.recordOf(entry) === record;
 
-const ignoringLocks = (cluster: Cluster, timestamp: Timestamp): Snapshot =>
-  new Snapshot(cluster, new LockResolver(cluster), timestamp, { isolation: "read_committed" });
+/** The snapshot has the priority of `options`. */
+export const ignoringLocks = (cluster: Cluster, timestamp: Timestamp, options?: object): Snapshot =>
+  new Snapshot(cluster, new LockResolver(cluster), timestamp, {
+    ...options,
+    isolation: "read_committed",
+  });

@@ -1,6 +1,8 @@
 /** The format of a collection's stored definition, and its comparison with a program's own. */
+import { type Key, keyFromBytes } from "../../base/bytes.ts";
 import { readUtf8 } from "../../protocol/utf8.ts";
 import { ClientError } from "../errors.ts";
+import { fingerprintOf } from "./entry-memory.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
 
 const FORMAT = 1;
@@ -26,7 +28,16 @@ export interface StoredIndex {
   readonly hasDuplicates?: true | undefined;
   /** Set while entries may be missing or stale (`marks.ts`). */
   readonly spoiled?: Mark | undefined;
+  /** The digests of the latest functions that agree with all entries (`comparison.ts`). */
+  readonly functions?: readonly string[] | undefined;
+  /** The build that leads, and when it has last said so (`build-lead.ts`). */
+  readonly builder?: { readonly call: string; readonly at: string } | undefined;
 }
+
+/** Stands for a writer in a mark if a program's function has been found to give other entries. */
+export const CHANGED = "changed";
+/** Several programs, each with its own bundle, and their previous releases may share an index. */
+const MAX_FUNCTIONS = 16;
 
 /** For each writer of plain keys, the timestamp up to which it writes or has written. */
 export type Mark = Readonly<Record<string, string>>;
@@ -39,6 +50,12 @@ export interface StoredDefinition {
 
 export const parseJson = (bytes: Uint8Array): unknown =>
   JSON.parse(readUtf8(bytes, 0, bytes.length) ?? "");
+
+const FIRST_FIELD = '{"format":';
+
+/** Whether `bytes` begin as a definition of any format does. */
+export const isDefinition = (bytes: Uint8Array): boolean =>
+  keyFromBytes(bytes.subarray(0, FIRST_FIELD.length)) === FIRST_FIELD;
 
 /** `title` names the collection in errors. */
 export function decodeDefinition(title: string, bytes: Uint8Array): StoredDefinition {
@@ -53,8 +70,25 @@ export const encodeDefinition = ({ indexes, dropped }: StoredDefinition): string
 export function newIndex(index: IndexLayout, startTs: bigint, state: IndexState): StoredIndex {
   const { name, isUnique: unique } = index;
   const { version } = index.collection;
-  return { name, key: keyOf(index), unique, state, id: String(startTs), version, minVersion: 1 };
+  const id = String(startTs);
+  const functions = [digestOf(index)];
+  return { name, key: keyOf(index), unique, state, id, version, minVersion: 1, functions };
 }
+
+export const knowsFunction = ({ functions }: StoredIndex, index: IndexLayout): boolean =>
+  functions?.includes(digestOf(index)) === true;
+
+export const withFunction = (stored: StoredIndex, index: IndexLayout): StoredIndex =>
+  knowsFunction(stored, index)
+    ? stored
+    : {
+        ...stored,
+        functions: [...(stored.functions ?? []), digestOf(index)].slice(-MAX_FUNCTIONS),
+      };
+
+/** Another version gives the same function other values. */
+const digestOf = ({ source, collection }: IndexLayout): string =>
+  fingerprintOf(`${collection.version} ${source}` as Key).toString(36);
 
 export const storedOf = (
   indexes: readonly StoredIndex[] | undefined,

@@ -5,11 +5,13 @@
 import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
+import type { ClientReadNotes, ReadNotes } from "../ports.ts";
 import { ClientError } from "../errors.ts";
-import type { Pairs } from "../reads/internals.ts";
+import { observedBy, type Pairs } from "../reads/internals.ts";
 import type { ReadOptions, ScanOptions, Snapshot, SnapshotOptions } from "../reads/snapshot.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import { inView } from "../txn/internal-options.ts";
+import { enclosingReads } from "../txn/nested-calls.ts";
 import type { TxnClient } from "../txn/txn-client.ts";
 import { countKeys, getPairs } from "../txn/unconverted-reads.ts";
 import type { Buffer } from "../writes/buffer.ts";
@@ -53,7 +55,16 @@ export async function viewOf(
   const reader = isolated(isClient(from) ? await from.snapshot(undefined, given) : from);
   if (!isTransaction(reader)) {
     const { cluster } = internalsOf(reader);
-    return await new View(query, reader, cluster, reader.timestamp, options, undefined).open();
+    const reads = isClient(from) ? enclosingReads(cluster, given)?.at(reader.timestamp) : undefined;
+    return await new View(
+      query,
+      reader,
+      cluster,
+      reader.timestamp,
+      options,
+      undefined,
+      reads,
+    ).open();
   }
   const writer = writerOf(reader);
   const { cluster, buffer, backoff, startTs } = writer.parts;
@@ -70,6 +81,12 @@ export class View {
   readonly reader: Reader;
   /** Undefined unless the reader is a transaction. */
   readonly own: OwnState | undefined;
+  /** Set if a serializable commit must validate what the program gets. */
+  readonly reads: ReadNotes | undefined;
+  /**
+   * Set if the view itself notes its reads, which are on the client in a transaction's function.
+   */
+  readonly #clientReads: ClientReadNotes | undefined;
   readonly #query: Query;
   /** Undefined in a collection without a definition. */
   #stored: StoredIndex | undefined;
@@ -88,6 +105,7 @@ export class View {
     timestamp: Timestamp,
     options: ReadOptions,
     own: OwnState | undefined,
+    clientReads?: ClientReadNotes,
   ) {
     this.index = query.index;
     this.#query = query;
@@ -97,7 +115,10 @@ export class View {
     this.#timestamp = timestamp;
     this.#options = options;
     const view = own && { timestamp, writes: own.writes, readsAhead: query.readsAhead === true };
-    this.#inView = view ? { ...options, ...inView(view) } : options;
+    this.reads = own?.writer.parts.serializable ?? clientReads;
+    this.#clientReads = query.readsAhead ? undefined : clientReads;
+    const observed = this.#clientReads && observedBy(this.#clientReads.addRange);
+    this.#inView = view ? { ...options, ...inView(view) } : { ...options, ...observed };
   }
 
   /** A cached definition can allow the read, but never refuses it. */
@@ -134,7 +155,7 @@ export class View {
   async requireComplete(): Promise<void> {
     const { cluster, index } = this;
     const stored = this.#stored;
-    if (stored?.spoiled !== undefined) throw spoiledError(index);
+    if (stored?.spoiled !== undefined) throw spoiledError(index, stored.spoiled);
     if (stored && !hasPassed({ cluster, index, stored }))
       await checkFunction(this.#checkOf(stored));
   }
@@ -150,7 +171,9 @@ export class View {
 
   getPairs(keys: readonly Key[]): Promise<Pairs> {
     const needCommitTs = this.#unconfirmed !== undefined;
-    return getPairs(this.reader, keys, this.#inView, needCommitTs);
+    const reading = getPairs(this.reader, keys, this.#inView, needCommitTs);
+    const reads = this.#clientReads;
+    return reads ? reading.then((found) => (reads.addKeys(keys, found), found)) : reading;
   }
 
   readBatch(range: KeyRange, options: ScanOptions): Promise<Batch> {

@@ -319,7 +319,7 @@ export class Writer {
     const isInForce = stored.state === "ready" || (stored.state === "building" && !index.isStaged);
     if (!isNew || !isInForce) return change;
     // In both cases another record may have the value without its entry.
-    if (stored.spoiled !== undefined) throw spoiledError(index);
+    if (stored.spoiled !== undefined) throw spoiledError(index, stored.spoiled);
     if (stored.hasDuplicates && (await this.#isNoted(change, options))) throw notedError(index);
     return change;
   }

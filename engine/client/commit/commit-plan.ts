@@ -67,8 +67,11 @@ export function planOf(
   const primary = held?.keys[0] ?? lockedPrimary ?? writes[0]?.[0];
   assert(primary !== undefined && buffer.get(primary) !== undefined, "the primary is written");
   // Undefined if the prewrite itself fails on any change of what was read.
-  const validate = serializable?.validation(startTs);
+  const onClient = serializable?.onClient?.toValidate(serializable);
+  const validate = both(serializable?.validation(startTs), onClient?.validation(startTs));
   const expiry = serializable?.expiryCondition();
+  const clientExpiry = onClient?.expiryCondition();
+  if (clientExpiry !== undefined) dependencies.conditions.push(clientExpiry);
   return {
     startTs,
     primary,
@@ -89,3 +92,8 @@ export function planOf(
       }),
   };
 }
+
+const both = (first: Validate | undefined, second: Validate | undefined): Validate | undefined =>
+  first && second
+    ? (backoff, commitTs) => first(backoff, commitTs).then(() => second(backoff, commitTs))
+    : (first ?? second);

@@ -27,6 +27,7 @@ import {
   keyFailure,
   lockConflict,
 } from "../locks/key-errors.ts";
+import type { ClientReads } from "./client-reads.ts";
 import { ReadSet } from "./read-set.ts";
 import { readInPages } from "../routing/reply-size.ts";
 import type { LockResolver } from "../locks/resolver.ts";
@@ -43,10 +44,14 @@ const MAX_WAITS = 7;
 
 /** What a serializable transaction has read from its snapshot. */
 export class SerializableReads {
+  /** Set at the first read on the client inside the transaction's function. */
+  onClient: ClientReads | undefined;
   readonly #cluster: Cluster;
   readonly #resolver: LockResolver;
   readonly #startTs: Timestamp;
   readonly #read: ReadSet;
+  /** For an error, how a program avoids the check. */
+  readonly #choice: string;
   /** Whether the prewrite fails if the key has changed. Once true, it stays so. */
   readonly #isGuarded: (key: Key) => boolean;
   /** Ranges of one key. A scan reports no expiry, so these are checked even if they are locked. */
@@ -59,12 +64,19 @@ export class SerializableReads {
     resolver: LockResolver,
     startTs: Timestamp,
     isGuarded: (key: Key) => boolean,
+    choice: string = CHOICE,
   ) {
+    this.#choice = choice;
     this.#isGuarded = isGuarded;
     this.#read = new ReadSet(undefined, isGuarded);
     this.#cluster = cluster;
     this.#resolver = resolver;
     this.#startTs = startTs;
+  }
+
+  /** An empty set for the reads that the same transaction makes at `readTs` or later. */
+  since(readTs: Timestamp, choice: string): SerializableReads {
+    return new SerializableReads(this.#cluster, this.#resolver, readTs, this.#isGuarded, choice);
   }
 
   addKey(key: Key): void {
@@ -109,7 +121,7 @@ export class SerializableReads {
       this.#validator(lockTs, commitTs, [lockTs])
         .check(backoff, keys, ranges)
         .catch((error: unknown) => {
-          throw withChoice(error);
+          throw withChoice(error, this.#choice);
         });
   }
 
@@ -123,7 +135,8 @@ export class SerializableReads {
     const until = Timestamp(composeTimestamp(first.expiresAtMs, 0) - 1n);
     // No change of a schema revokes this lease.
     const lease = { readTs: MAX_TIMESTAMP, until };
-    return { lease, validate: () => Promise.reject(withChoice(expiredReadError(first.key))) };
+    const validate = () => Promise.reject(withChoice(expiredReadError(first.key), this.#choice));
+    return { lease, validate };
   }
 
   /** Throws `conflict` if `key`, which the transaction has locked, has changed up to `lockedTs`. */
@@ -143,12 +156,12 @@ const CHOICE =
 /** The errors that a weaker isolation level would have avoided. */
 const AVOIDABLE: ReadonlySet<FailureReason> = new Set(["conflict", "timeout", "refused"]);
 
-const withChoice = (error: unknown): unknown =>
+const withChoice = (error: unknown, choice: string): unknown =>
   error instanceof ClientError && AVOIDABLE.has(error.reason)
-    ? new ClientError(error.reason, `${error.message} (${CHOICE})`, error.key)
+    ? new ClientError(error.reason, `${error.message} (${choice})`, error.key)
     : error;
 
-const isOneKey = ({ start, end }: KeyRange): boolean =>
+export const isOneKey = ({ start, end }: KeyRange): boolean =>
   end.length === start.length + 1 && end === keyAfter(start);
 
 /** Looks for versions above `startTs` and at or below `commitTs`, on the regions' leaders. */

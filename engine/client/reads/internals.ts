@@ -4,7 +4,8 @@
  * application's bundles may share one client.
  */
 import type { Key } from "../../base/bytes.ts";
-import { listOf } from "../arguments.ts";
+import type { KeyRange } from "../../base/range.ts";
+import { isObject, listOf } from "../arguments.ts";
 import { type BytesLike, keyOf, type KeyValue, type Pair, userPair } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
 
@@ -58,3 +59,11 @@ export function markAsIgnoringLocks(snapshot: object): void {
 
 /** Whether `reader` is a snapshot with the isolation `read_committed`, or a proxy of one. */
 export const ignoresLocks = (reader: object): boolean => IGNORES_LOCKS in reader;
+
+const OBSERVER: unique symbol = Symbol.for("rutile.observer");
+type ScanObserver = (range: KeyRange) => void;
+
+/** Lets a snapshot's scan report the range whose content the caller has learned. */
+export const observedBy = (observe: ScanObserver): object => ({ [OBSERVER]: observe });
+export const observerIn = (options: unknown): ScanObserver | undefined =>
+  isObject(options) ? (Reflect.get(options, OBSERVER) as ScanObserver | undefined) : undefined;

@@ -2,7 +2,7 @@
  * Reads of one instant: everything that was committed at or below its timestamp, wherever it lies.
  */
 import type { Key } from "../../base/bytes.ts";
-import { MAX_TIMESTAMP, Timestamp } from "../../base/timestamp.ts";
+import type { Timestamp } from "../../base/timestamp.ts";
 import type { DirectRead } from "../../protocol/direct-reads.ts";
 import {
   BatchGetRequest,
@@ -31,7 +31,8 @@ import type { Priority, Signal } from "../ports.ts";
 import { splitBatches, mapBatches, itself, sizeOfKey } from "../routing/batches.ts";
 import { readFromOf, type ReplicaOptions } from "../routing/reading.ts";
 import { readInPages, TARGET_BYTES } from "../routing/reply-size.ts";
-import { batchGetThrough, defineInternals, markAsIgnoringLocks } from "./internals.ts";
+import { batchGetThrough, defineInternals, markAsIgnoringLocks, observerIn } from "./internals.ts";
+import { checkedTimestamp, mayBeFuture } from "./timestamps.ts";
 import type { LockResolver } from "../locks/resolver.ts";
 
 /** The options of one operation. */
@@ -56,6 +57,8 @@ export interface SnapshotOptions extends ReplicaOptions {
    * here, because a snapshot writes nothing.
    */
   readonly isolation?: Isolation | undefined;
+  /** Keeps a read on the client out of the transaction whose function makes it. */
+  readonly separate?: boolean | undefined;
 }
 
 /** A value and its version. */
@@ -157,9 +160,8 @@ export class Snapshot {
 
   /** The pairs of a range: `for await (const { key, value } of snapshot.scan(…))`. */
   scan(options: ScanOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
-    return scan(this.#cluster, SCAN_RULES, options, (request) =>
-      this.page(this.backoff(options), request),
-    );
+    const ask = (request: PageRequest): Promise<Page> => this.page(this.backoff(options), request);
+    return scan(this.#cluster, SCAN_RULES, options, ask, observerIn(options));
   }
 
   /** The snapshot of another timestamp, read from the leaders. */
@@ -386,15 +388,6 @@ export class Snapshot {
     else await waitToRead(this.#cluster, backoff, blocker, holder);
   }
 }
-
-export function checkedTimestamp(value: unknown): Timestamp {
-  if (typeof value === "bigint" && value > 0n && value <= MAX_TIMESTAMP) return Timestamp(value);
-  return misuse("the timestamp", "a positive 64-bit bigint, as client.timestamp() returns", value);
-}
-
-/** True if the oracle must confirm that it has reached `at`. */
-export const mayBeFuture = ({ placement }: Cluster, at: Timestamp): boolean =>
-  at > placement.latest && at !== MAX_TIMESTAMP;
 
 const errorsOf = (pairs: readonly KvPair[]): readonly KeyError[] =>
   pairs.filter(({ error }) => error !== undefined).map(({ error }) => error!);

@@ -4,7 +4,7 @@ import { checkKeySize } from "../bytes.ts";
 import { existsError } from "../locks/key-errors.ts";
 import type { Write } from "../writes/buffer.ts";
 import type { TransactionInternals } from "./internals.ts";
-import { nestedWrite } from "./nested-writes.ts";
+import { nestedWrite } from "./nested-calls.ts";
 
 /** Throws `exists` for an insert of a key that the transaction has put, or locked with a value. */
 export function addToBuffer(parts: TransactionInternals, key: Key, write: Write): void {

@@ -1,13 +1,20 @@
 /**
- * The options that a collection adds to the public methods of a transaction. It calls those methods
- * so that a simulation records its reads. The symbols are the same in all copies of the package.
+ * The options that collections and subspaces add to public methods. They call those methods
+ * so that a simulation records their reads. The symbols are the same in all copies of the package.
  */
+import type { Key } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { isObject } from "../arguments.ts";
+import { isRecord } from "../options.ts";
 import type { Buffer } from "../writes/buffer.ts";
+import type { TransactionInternals } from "./internals.ts";
 
 const EXPIRES_AT: unique symbol = Symbol.for("rutile.expiresAtMs");
 const VIEW: unique symbol = Symbol.for("rutile.view");
+const GUARD: unique symbol = Symbol.for("rutile.guard");
+
+/** Runs when a write has entered the buffer. The write fails if the result rejects. */
+export type WriteGuard = (parts: TransactionInternals, key: Key) => Promise<unknown> | undefined;
 
 /** A transaction as it was at one moment. */
 export interface TransactionView {
@@ -32,3 +39,15 @@ export const viewIn = (options: object): TransactionView | undefined =>
 /** `reads`, unless the call with these options must not be added to them. */
 export const unlessAhead = <Reads>(options: unknown, reads: Reads): Reads | undefined =>
   isObject(options) && viewIn(options)?.readsAhead === true ? undefined : reads;
+
+/** `options` for a write that runs `guard`. They also inherit what the caller's do. */
+export const guarded = <Options>(options: Options, guard: WriteGuard): Options =>
+  isRecord(options)
+    ? ({
+        __proto__: Object.getPrototypeOf(options) as object,
+        ...options,
+        [GUARD]: guard,
+      } as Options)
+    : options;
+export const guardIn = (options: object): WriteGuard | undefined =>
+  Reflect.get(options, GUARD) as WriteGuard | undefined;

@@ -7,6 +7,7 @@ import type { Cluster } from "../routing/cluster.ts";
 import { Committer } from "../commit/commit.ts";
 import { type Committing, planOf } from "../commit/commit-plan.ts";
 import { ClientError } from "../errors.ts";
+import { noteSeparateWrites } from "./nested-calls.ts";
 import { priorityOf } from "../options.ts";
 import { UndeterminedCommit } from "../commit/outcome.ts";
 import { RangeCommitter } from "../commit/range-commit.ts";
@@ -41,6 +42,7 @@ export class TransactionEnd {
   }
 
   commit(backoff: Backoff): Promise<Timestamp | undefined> {
+    noteSeparateWrites(this.#cluster.ports, this.#dependencies);
     this.#dependencies.heartbeat.commitCalls = backoff.sent;
     this.result = this.#runCommit(backoff).finally(() => {
       this.#dependencies.heartbeat.stop();

@@ -16,15 +16,21 @@ import { refuseIgnored } from "../delete-options.ts";
 import { ClientError } from "../errors.ts";
 import { correctExpiry, expiring } from "./expiry.ts";
 import type { Footprint } from "./footprint.ts";
-import { unlessAhead, viewIn } from "./internal-options.ts";
+import { guardIn, unlessAhead, viewIn } from "./internal-options.ts";
 import type { TransactionInternals } from "./internals.ts";
 import { Heartbeat } from "../writes/heartbeat.ts";
 import { lockAll } from "./lock-keys.ts";
 import { addToBuffer } from "./buffer-write.ts";
-import { nestedWrite } from "./nested-writes.ts";
+import { nestedWrite } from "./nested-calls.ts";
 import { PessimisticLocks } from "../writes/locking.ts";
-import { CALL_RULES, PUT_RULES, RETRY_RULES, SCAN_RULES } from "../options.ts";
-import { isSignal, priorityOf } from "../options.ts";
+import {
+  CALL_RULES,
+  isSignal,
+  priorityOf,
+  PUT_RULES,
+  RETRY_RULES,
+  SCAN_RULES,
+} from "../options.ts";
 import { PAGE, type Page, type PageRequest, scan } from "../routing/paging.ts";
 import type { Signal, TransactionFacts } from "../ports.ts";
 import { ReadValidation } from "../commit/read-validation.ts";
@@ -327,6 +333,8 @@ export class Transaction {
     const { placement } = this.#cluster;
     const { write, ms } = expiring(placement, given, options);
     addToBuffer(this.#parts(), key, write);
+    const guarding = guardIn(options)?.(this.#parts(), key);
+    if (guarding !== undefined) await guarding;
     if (ms === undefined) return;
     backoff ??= this.#backoff(options, TIMEOUT_MS, rules);
     await correctExpiry(placement, backoff, this.#buffer, key, ms);

@@ -2,6 +2,7 @@
  * The transactional API: snapshots of any instant, and transactions.
  */
 import type { Key } from "../../base/bytes.ts";
+import type { KeyRange } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import type { GetResponse } from "../../protocol/gen/kvrpcpb.ts";
 import { isAbsent, misuse } from "../arguments.ts";
@@ -9,11 +10,12 @@ import { ClientError } from "../errors.ts";
 import { Backoff } from "../calls/backoff.ts";
 import { type Bytes, type BytesLike, bytesOf, keyOf, type KeyValue } from "../bytes.ts";
 import type { Cluster } from "../routing/cluster.ts";
+import { ClientReads } from "../commit/client-reads.ts";
 import { setConnection } from "../connection.ts";
 import { refuseIgnored } from "../delete-options.ts";
 import { deleteRange, type DeleteRangeOptions } from "./delete-range.ts";
 import { type WatchEvent, Watches, type WatchOptions } from "../feed/watch.ts";
-import { isNested, nestedWrite } from "./nested-writes.ts";
+import { enclosingBodies, enclosingReads, isNested, nestedWrite } from "./nested-calls.ts";
 import {
   BEGIN_RULES,
   CALL_RULES,
@@ -23,14 +25,12 @@ import {
   SCAN_RULES,
   SNAPSHOT_RULES,
 } from "../options.ts";
-import { scan } from "../routing/paging.ts";
+import { type Page, type PageRequest, scan } from "../routing/paging.ts";
 import type { Signal } from "../ports.ts";
 import type { ReplicaOptions } from "../routing/reading.ts";
 import { LockResolver } from "../locks/resolver.ts";
 import { type Body, Retrier, type RetryOptions } from "./retries.ts";
 import {
-  checkedTimestamp,
-  mayBeFuture,
   type ReadOptions,
   type ScanOptions,
   Snapshot,
@@ -39,6 +39,7 @@ import {
   versionedOf,
 } from "../reads/snapshot.ts";
 import { batchGetThrough, defineInternals, type Pairs } from "../reads/internals.ts";
+import { checkedTimestamp, mayBeFuture } from "../reads/timestamps.ts";
 import { Transaction } from "./transaction.ts";
 import type { PutOptions, TransactionOptions } from "../writes/transaction-options.ts";
 
@@ -50,6 +51,11 @@ export interface Committed<T> {
   readonly result: T;
   /** Undefined if the transaction wrote nothing. */
   readonly commitTs: Timestamp | undefined;
+}
+
+function clientReadsOf(t: Transaction): ClientReads | undefined {
+  const { reads } = Transaction.footprintOf(t);
+  return reads && (reads.onClient ??= new ClientReads());
 }
 
 const resultOf = <T>(result: T): T => result;
@@ -146,11 +152,15 @@ export class TxnClient {
   /** The pairs of a range, from one snapshot that is taken when the loop begins. */
   scan(options: ScanOptions & SnapshotOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
     let snapshot: Snapshot | undefined;
-    return scan(this.#cluster, SCAN_RULES, options, async (request) => {
+    const ask = async (request: PageRequest): Promise<Page> => {
       const backoff = this.#readBackoff(options);
       if (snapshot !== undefined) return snapshot.page(backoff, request);
       return this.#readNow(backoff, options, (first) => (snapshot = first).page(backoff, request));
-    });
+    };
+    const reads = enclosingReads(this.#cluster, options);
+    const observe =
+      reads && ((range: KeyRange) => snapshot && reads.at(snapshot.timestamp).addRange(range));
+    return scan(this.#cluster, SCAN_RULES, options, ask, observe);
   }
 
   /** Writes one key in a transaction of its own. */
@@ -158,6 +168,7 @@ export class TxnClient {
     return this.#cluster.trace("put", key, async () => {
       this.#refuseIfNested(options);
       const pair = [bytesOf(key), bytesOf(value)] as const;
+      this.#noteWrite(pair[0]);
       const retry = withoutExpiry(options);
       await this.#retrier.runWrite((t, deadline) => t.put(...pair, deadline.limit(options)), retry);
     });
@@ -169,6 +180,7 @@ export class TxnClient {
       this.#refuseIfNested(options);
       refuseIgnored("delete", options, RETRY_RULES);
       const fixed = bytesOf(key);
+      this.#noteWrite(fixed);
       await this.#retrier.runWrite(
         (t, deadline) => t.delete(fixed, deadline.limit(options)),
         options,
@@ -205,7 +217,8 @@ export class TxnClient {
   /**
    * Runs `body` in a transaction and commits it; after a conflict, runs it again. Returns the
    * result of `body`. An error of `body` rolls back and is passed on. `body` must write through its
-   * transaction: a write on this client is `misuse` there, unless it has `separate`.
+   * transaction: a write on this client is `misuse` there, and a serializable commit also checks
+   * the reads on this client, unless they have `separate`.
    */
   transaction<T>(
     body: (transaction: Transaction) => Promise<T>,
@@ -234,7 +247,17 @@ export class TxnClient {
     const bodies = ports.observer?.bodies;
     if (bodies === undefined || typeof body !== "function") return body;
     const mayOnlyRead = isNested(ports, this, options);
-    return (t) => bodies.run(this, () => body(mayOnlyRead ? Transaction.markAsNested(t) : t));
+    return (t) =>
+      bodies.run(
+        { client: this, cluster: this.#cluster, clientReads: () => clientReadsOf(t) },
+        () => body(mayOnlyRead ? Transaction.markAsNested(t) : t),
+      );
+  }
+
+  /** A function may return before a separate write that it has begun reaches its commit. */
+  #noteWrite(key: Uint8Array): void {
+    for (const body of enclosingBodies(this.#cluster.ports))
+      body.clientReads()?.addSeparateWrite(keyOf(key));
   }
 
   #refuseIfNested(options: RetryOptions): void {
@@ -263,7 +286,12 @@ export class TxnClient {
     needCommitTs?: boolean,
   ): Promise<Pairs> {
     const backoff = this.#readBackoff(options);
-    return this.#readNow(backoff, options, (now) => now.getKeys(backoff, keys, needCommitTs));
+    const reads = enclosingReads(this.#cluster, options);
+    return this.#readNow(backoff, options, async (now) => {
+      const found = await now.getKeys(backoff, keys, needCommitTs);
+      reads?.at(now.timestamp).addKeys(keys, found);
+      return found;
+    });
   }
 
   #getNow(
@@ -272,11 +300,18 @@ export class TxnClient {
     options: SnapshotOptions,
     needCommitTs: boolean,
   ): Promise<GetResponse> {
+    const reads = enclosingReads(this.#cluster, options);
     const read = (): Promise<GetResponse> =>
-      this.#readNow(backoff, options, (snapshot) =>
-        snapshot.getVersion(backoff, key, needCommitTs),
-      );
-    const latest = this.#cluster.ports.direct?.getLatest?.(key, backoff);
+      this.#readNow(backoff, options, (snapshot) => {
+        const reading = snapshot.getVersion(backoff, key, needCommitTs);
+        if (reads === undefined) return reading;
+        return reading.then((found) => {
+          reads.at(snapshot.timestamp).addKey(key, found.expiresAtMs);
+          return found;
+        });
+      });
+    // A direct read does not tell its timestamp.
+    const latest = reads ? undefined : this.#cluster.ports.direct?.getLatest?.(key, backoff);
     if (latest === undefined) return read();
     return Promise.resolve(latest).then((found) => {
       backoff.check();

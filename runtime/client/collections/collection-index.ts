@@ -8,7 +8,8 @@ import { isClient, rangeAfter } from "../../../engine/client/collections/batches
 import { countEntries } from "../../../engine/client/collections/counts.ts";
 import * as reads from "../../../engine/client/collections/index-reads.ts";
 import type { IndexLayout } from "../../../engine/client/collections/layout.ts";
-import { buildIndex, dropIndex } from "../../../engine/client/collections/maintenance.ts";
+import { dropIndex } from "../../../engine/client/collections/drop.ts";
+import { buildIndex } from "../../../engine/client/collections/maintenance.ts";
 import type {
   BuildOptions,
   BuildProgress,

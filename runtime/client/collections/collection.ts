@@ -2,7 +2,7 @@
 import { misuse } from "../../../engine/client/arguments.ts";
 import { clearRecords } from "../../../engine/client/collections/clear.ts";
 import { countRecords } from "../../../engine/client/collections/counts.ts";
-import { dropIndex } from "../../../engine/client/collections/maintenance.ts";
+import { dropIndex } from "../../../engine/client/collections/drop.ts";
 import * as records from "../../../engine/client/collections/records.ts";
 import type { MaintenanceOptions } from "../../../engine/client/collections/types.ts";
 import { refuseIgnored } from "../../../engine/client/delete-options.ts";

@@ -19,6 +19,7 @@ const MIGRATE_RULES: OptionRules = {
   dryRun: FLAG,
   staged: FLAG,
   drop: FLAG,
+  oldStopped: FLAG,
   repairOnly: FLAG,
   onPlan: rule("a function", (value) => typeof value === "function"),
 };
@@ -34,7 +35,7 @@ export async function migrate(
   options: MigrateOptions = {},
 ): Promise<readonly MigrationPlan[]> {
   checkMaintenance(client, options, MIGRATE_RULES);
-  // Other calls only warn of an unknown option, but a misspelled `dryRun` would change data.
+  // Other calls ignore an option that belongs to another call of the client.
   const unknown = Object.keys(options).find((name) => !Object.hasOwn(MIGRATE_RULES, name));
   if (unknown !== undefined)
     misuse("an option of migrate", `one of ${Object.keys(MIGRATE_RULES).join(", ")}`, unknown);

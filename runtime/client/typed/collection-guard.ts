@@ -1,7 +1,7 @@
 /**
- * Keeps the writes of subspaces out of collections, whose indexes they would bypass. A read of a
- * definition before each write would slow all subspaces. So a write looks only for the collections
- * that this process has declared with an index.
+ * Keeps the writes of subspaces out of collections, whose indexes they would bypass. A write looks
+ * for a collection under its subspace's prefix and under each shorter one. Longer prefixes differ
+ * from key to key, so it looks only for those that this process has declared with an index.
  */
 import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { keyText } from "../../../engine/client/bytes.ts";
@@ -9,7 +9,8 @@ import { stepOptions } from "../../../engine/client/collections/batches.ts";
 import { definitionKeyOf } from "../../../engine/client/collections/layout.ts";
 import { possiblePrefixes, unlessDenied } from "../../../engine/client/collections/nesting.ts";
 import { decodeDefinition } from "../../../engine/client/collections/stored-index.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
+import { bypassError, relyOnNoIndex } from "../../../engine/client/collections/plain-writes.ts";
+import { guarded } from "../../../engine/client/txn/internal-options.ts";
 import type { ReadOptions } from "../../../engine/client/reads/snapshot.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
 import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
@@ -30,41 +31,52 @@ export function noteIndexedCollection(prefix: Key): void {
 }
 
 /**
- * Calls `write` unless `key` lies in a collection with a stored index. Outside of declared
- * collections it does so at once, so that a transaction's calls keep their order.
+ * `options` for a write of the subspace with the prefixes `own`, which then fails if its key lies
+ * in a collection with a stored index. A program's wrapper may move the key out of the subspace.
  */
-export function outsideIndexes<T>(
-  to: Target,
-  key: Uint8Array,
-  options: ReadOptions,
-  write: () => Promise<T>,
-): Promise<T> {
-  const packed = declared.size === 0 ? undefined : keyFromBytes(key);
-  const prefixes: Key[] = [];
-  for (const length of lengths) {
-    const prefix = packed!.slice(0, length) as Key;
+export const outsideIndexes = <Options extends ReadOptions>(
+  own: readonly Key[],
+  options: Options,
+): Options =>
+  guarded(options, (parts, key) => {
+    let checks: Promise<unknown> | undefined;
+    for (const prefix of prefixesOf(own, key)) {
+      const check = relyOnNoIndex(parts, prefix, options);
+      checks = checks && check ? Promise.all([checks, check]) : (checks ?? check);
+    }
+    return checks;
+  });
+
+/** The prefixes of the collections in which `key` may lie. */
+function prefixesOf(own: readonly Key[], key: Key): readonly Key[] {
+  const longest = own.at(-1);
+  const found = longest === undefined || key.startsWith(longest) ? own : [];
+  if (lengths.size === 0) return found;
+  const longer = [...lengths]
+    .filter((length) => length > (longest?.length ?? 0) && length <= key.length)
     // With the byte 0xff, a string goes on after its zero byte.
-    if (prefix.length === length && declared.has(prefix) && packed![length] !== "\xff")
-      prefixes.push(prefix);
-  }
-  return prefixes.length === 0 ? write() : refuseIndexed(to, prefixes, options).then(write);
+    .flatMap((length) => (key[length] === "\xff" ? [] : (key.slice(0, length) as Key)));
+  return [...found, ...longer.filter((prefix) => declared.has(prefix))];
 }
 
 /**
- * For the `clear` of the subspace `own`, with the keys of its range. A scan of those costs little
- * beside their deletion, and also finds the collections that this process has not declared.
+ * For the `clear` of a subspace, with the keys of its range, which begin with `bound`. A scan of
+ * those costs little beside their deletion, and also finds the collections that this process has
+ * not declared.
  */
 export async function refuseCollectionsAmong(
   to: Target,
-  own: Key,
+  own: readonly Key[],
   keys: Iterable<{ readonly key: Uint8Array }> | AsyncIterable<{ readonly key: Uint8Array }>,
+  bound: Uint8Array,
   options: ReadOptions,
 ): Promise<void> {
+  await refuseIndexed(to, prefixesOf(own, keyFromBytes(bound)), options);
   for await (const { key } of keys) {
     const prefix = key.at(-1) === 0xfe ? keyFromBytes(key.subarray(0, -1)) : undefined;
     if (prefix === undefined || possiblePrefixes(prefix).at(-1) !== prefix) continue;
-    if (prefix === own) await refuseIndexed(to, [prefix], options);
-    else throw refusal(`delete the records of collection ${keyText(prefix)}`);
+    if (prefix !== own.at(-1))
+      throw bypassError(`delete the records of collection ${keyText(prefix)}`);
   }
 }
 
@@ -76,15 +88,9 @@ async function refuseIndexed(
   for (const prefix of prefixes) {
     const title = `collection ${keyText(prefix)}`;
     const key = keyToBytes(definitionKeyOf(prefix));
-    const bytes = await to.get(key, stepOptions(options)).catch(unlessDenied);
+    const read = { ...stepOptions(options), ...("commit" in to ? {} : { separate: true }) };
+    const bytes = await to.get(key, read).catch(unlessDenied);
     const [index] = bytes === undefined ? [] : decodeDefinition(title, bytes).indexes;
-    if (index !== undefined) throw refusal(`bypass the index ${index.name} of ${title}`);
+    if (index !== undefined) throw bypassError(`bypass the index ${index.name} of ${title}`);
   }
 }
-
-const refusal = (harm: string): ClientError =>
-  new ClientError(
-    "misuse",
-    `this call of a subspace would ${harm}: use that collection. ` +
-      "To delete a whole collection with its indexes, call client.deleteRange with its prefix",
-  );

@@ -72,7 +72,7 @@ export function replace(
   if (unlessWrapped(to) !== undefined) return alone();
   // The transactions of a program's wrapper may bypass what its `put` does.
   return to
-    .get(key, stepOptions(options))
+    .get(key, { ...stepOptions(options), separate: true })
     .then((old) => (complete(old, to) === bytes ? to.put(key, bytes, options) : alone()));
 }
 

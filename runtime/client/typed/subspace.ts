@@ -2,8 +2,10 @@
  * Typed keys and values under one prefix. A subspace only encodes and decodes: it is given the
  * transaction, snapshot or client with each call, so it works with every kind of connection.
  */
+import type { Key as Packed } from "../../../engine/base/bytes.ts";
 import { listOf, misuse } from "../../../engine/client/arguments.ts";
 import { stepOptions } from "../../../engine/client/collections/batches.ts";
+import { possiblePrefixes } from "../../../engine/client/collections/nesting.ts";
 import { refuseIgnored } from "../../../engine/client/delete-options.ts";
 import { DELETE_RANGE_RULES, isRecord } from "../../../engine/client/options.ts";
 import type { Transaction } from "../../../engine/client/txn/transaction.ts";
@@ -70,10 +72,13 @@ export function subspace<Value, Input>(
 export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Value> {
   readonly #format: TupleFormat;
   readonly #values: SubspaceValues<Value, Input>;
+  /** Its own prefix and the shorter ones, under which a collection would cover all its keys. */
+  readonly #prefixes: readonly Packed[];
 
   constructor(format: TupleFormat, values: SubspaceValues<Value, Input>) {
     super(format, values, observerOf, values.mayHaveSchema ? remember : undefined);
     this.#format = format;
+    this.#prefixes = possiblePrefixes(format.packLeading([], "prefix"));
     this.#values = values;
   }
 
@@ -146,9 +151,9 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
   /** As `put`. A key that does not exist is no error. */
   async delete(to: Transaction | TxnClient, key: Key, options: RetryOptions = {}): Promise<void> {
     const packed = this.pack(key);
-    await outsideIndexes(checked(to, "delete"), packed, options, () =>
-      inOrder(to, packed, this.#values.mayHaveSchema, () => to.delete(packed, options)),
-    );
+    const guarded = outsideIndexes(this.#prefixes, options);
+    checked(to, "delete");
+    await inOrder(to, packed, this.#values.mayHaveSchema, () => to.delete(packed, guarded));
   }
 
   /**
@@ -162,22 +167,21 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     refuseIgnored("clear", options, DELETE_RANGE_RULES);
     const bounds = rangeOptionsOf(this.#format, options, DELETE_RANGE_RULES, afterTuple);
     const range = { ...options, ...bounds };
-    const own = this.#format.packLeading([], "prefix");
-    return await outsideIndexes(checked(to, "delete"), bounds.prefix, options, async () => {
-      if ("deleteRange" in to) {
-        const scan = to.scan({ ...stepOptions(options), ...bounds, keysOnly: true });
-        await refuseCollectionsAmong(to, own, scan, options);
-        return await to.deleteRange(range);
-      }
-      const earlier = delayedCalls(to);
-      if (earlier.length > 0) await Promise.allSettled(earlier);
-      const pairs = [];
-      for await (const pair of to.scan({ ...range, keysOnly: true })) pairs.push(pair);
-      await refuseCollectionsAmong(to, own, pairs, options);
-      const { prefix: _prefix, start: _start, end: _end, ...call } = options;
-      for (const { key } of pairs) await to.delete(key, call);
-      return pairs.length;
-    });
+    const own = this.#prefixes;
+    checked(to, "delete");
+    if ("deleteRange" in to) {
+      const scan = to.scan({ ...stepOptions(options), ...bounds, keysOnly: true, separate: true });
+      await refuseCollectionsAmong(to, own, scan, bounds.prefix, options);
+      return await to.deleteRange(range);
+    }
+    const earlier = delayedCalls(to);
+    if (earlier.length > 0) await Promise.allSettled(earlier);
+    const pairs = [];
+    for await (const pair of to.scan({ ...range, keysOnly: true })) pairs.push(pair);
+    await refuseCollectionsAmong(to, own, pairs, bounds.prefix, options);
+    const { prefix: _prefix, start: _start, end: _end, ...call } = options;
+    for (const { key } of pairs) await to.delete(key, call);
+    return pairs.length;
   }
 
   #insert(
@@ -191,9 +195,8 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     const packed = this.pack(key);
     const encoded = this.#values.encode(packed, value, side);
     const bytes = encoded.complete?.(undefined, to) ?? encoded.bytes;
-    return outsideIndexes(to, packed, options, () =>
-      inOrder(to, packed, this.#values.mayHaveSchema, () => to.insert(packed, bytes, options)),
-    );
+    const guarded = outsideIndexes(this.#prefixes, options);
+    return inOrder(to, packed, this.#values.mayHaveSchema, () => to.insert(packed, bytes, guarded));
   }
 
   #put(
@@ -206,10 +209,8 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     checked(to, "put");
     const packed = this.pack(key);
     const { bytes, complete } = this.#values.encode(packed, value, side);
-    return outsideIndexes(to, packed, options, () =>
-      complete === undefined
-        ? inOrder(to, packed, this.#values.mayHaveSchema, () => to.put(packed, bytes, options))
-        : replace(to, packed, options, complete, bytes),
-    );
+    const guarded = outsideIndexes(this.#prefixes, options);
+    if (complete !== undefined) return replace(to, packed, guarded, complete, bytes);
+    return inOrder(to, packed, this.#values.mayHaveSchema, () => to.put(packed, bytes, guarded));
   }
 }

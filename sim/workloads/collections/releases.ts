@@ -72,7 +72,8 @@ export function layoutOf(
         isUnique,
         isStaged: staged.includes(name),
         kind,
-        source: "",
+        // As after a minifier, each release has another text for the same function.
+        source: `${indexes.join()} ${change("A")}`,
         elementsOf,
       };
     }),

@@ -5,7 +5,7 @@
  */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
 import { clearRecords } from "../../../engine/client/collections/clear.ts";
-import { dropIndex } from "../../../engine/client/collections/maintenance.ts";
+import { dropIndex } from "../../../engine/client/collections/drop.ts";
 import { whileMarked } from "../../../engine/client/collections/marks.ts";
 import { putRecord } from "../../../engine/client/collections/records.ts";
 import { below, pick } from "../../base/random.ts";

@@ -8,7 +8,8 @@ import { setConnection } from "../../../engine/client/connection.ts";
 import type { Cluster } from "../../../engine/client/routing/cluster.ts";
 import type { Page, PageRequest } from "../../../engine/client/routing/paging.ts";
 import { LockResolver } from "../../../engine/client/locks/resolver.ts";
-import { checkedTimestamp, Snapshot } from "../../../engine/client/reads/snapshot.ts";
+import { Snapshot } from "../../../engine/client/reads/snapshot.ts";
+import { checkedTimestamp } from "../../../engine/client/reads/timestamps.ts";
 import { GetResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import {
   countUpTo,

@@ -1,6 +1,10 @@
 /** Edge cases of a build's sorted runs and its end, and of the survey of an index. */
 import { keyToBytes } from "../../../../engine/base/bytes.ts";
-import { dropIndex } from "../../../../engine/client/collections/maintenance.ts";
+import { LEAD_MS } from "../../../../engine/client/collections/build-lead.ts";
+import { LEASE_MS } from "../../../../engine/client/collections/definition.ts";
+import { buildIndex } from "../../../../engine/client/collections/maintenance.ts";
+import type { BuildProgress } from "../../../../engine/client/collections/types.ts";
+import { dropIndex } from "../../../../engine/client/collections/drop.ts";
 import { deleteRecord } from "../../../../engine/client/collections/records.ts";
 import type { TikvCall } from "../../../../engine/protocol/services.ts";
 import { definitionKey, entryPrefix, type IndexName } from "../../../checkers/collections/model.ts";
@@ -38,6 +42,10 @@ async function deletePlainly(e: EdgeCase): Promise<void> {
   await e.rival.delete(keyToBytes(e.key("b")));
 }
 
+/** A build that is held up renews its lead there, so the number of these requests has no bound. */
+const writesDefinition = (e: EdgeCase, { method, request }: TikvCall): boolean =>
+  method === "KvPrewrite" && request.primaryLock === definitionKey(e.name);
+
 async function undisturbedRun(e: EdgeCase): Promise<void> {
   for (const id of "abc") await e.write(e.txn, id, {}, e.release("no indexes"));
   const calls = await e.requestsOf(() => e.build(e.layout, "byCode"));
@@ -45,7 +53,14 @@ async function undisturbedRun(e: EdgeCase): Promise<void> {
     method === "KvBatchGet" &&
     request.keys.some((key) => key.startsWith(entryPrefix(e.name, "byCode")));
   e.expectAtMost("reads of entries for a new index", calls.filter(readsEntries).length, 0);
-  e.expectAtMost("prewrites for a new index", countOf(calls, "KvPrewrite"), 3);
+  e.expectAtMost(
+    "prewrites for a new index",
+    countOf(
+      calls.filter((call) => !writesDefinition(e, call)),
+      "KvPrewrite",
+    ),
+    1,
+  );
   e.expectEqual("a check of a new index", await e.check(e.layout, "byCode"), EXACT);
 }
 
@@ -76,12 +91,34 @@ const writesAfterBuild =
     e.expectEqual("a scan after those writes", await e.ids(e.layout, "byCode"), ["b", "c"]);
   };
 
+/** The rival begins a build once the first one leads, and must leave the entries to that. */
+async function concurrentBuilds(e: EdgeCase): Promise<void> {
+  for (const id of "abc") await e.write(e.txn, id, {}, e.release("no indexes"));
+  const index = e.layout.indexes.get("byCode")!;
+  let rival: Promise<BuildProgress> | undefined;
+  e.intercept(
+    (call) => rival === undefined && call.method === "KvScan" && !call.request.keyOnly,
+    () => {
+      rival = buildIndex(e.rival, index);
+      // The rival's own wait for the leases ends meanwhile.
+      return e.clock.sleep(2 * LEASE_MS, undefined);
+    },
+  );
+  const begunMs = e.clock.nowMs();
+  await e.build(e.layout, "byCode");
+  const wasQuick = e.clock.nowMs() - begunMs < LEAD_MS;
+  const { added } = await rival!;
+  e.expect(added === 0 || !wasQuick, `has ${added} entries written by a build that does not lead`);
+  e.expectEqual("a check after two builds", await e.check(e.layout, "byCode"), EXACT);
+}
+
 export const BUILDS: readonly Story[] = [
   disturbedRun("byDepot", (e) => deleteRecord(e.rival, e.layout, e.key("b")), ["a", "c"]),
   disturbedRun("byDepot", (e) => e.write(e.rival, "a", { depot: "west" }), ["b", "c", "a"]),
   disturbedRun("byCode", (e) => deleteRecord(e.rival, e.layout, e.key("a")), ["b", "c"]),
   disturbedRun("byDepot", deletePlainly, ["a", "c"]),
   undisturbedRun,
+  concurrentBuilds,
   surveyOfManyEntries,
   writesAfterBuild({}),
   writesAfterBuild({ id: "1" }),

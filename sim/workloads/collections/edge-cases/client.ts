@@ -8,6 +8,7 @@ import { BUILDS } from "./builds.ts";
 import { DAMAGE } from "./damage.ts";
 import { DEFINITIONS } from "./definitions.ts";
 import { EdgeCase, type Story } from "./edge-case.ts";
+import { GUARDS } from "./guards.ts";
 import { MIGRATIONS } from "./migrations.ts";
 import { RECORDS } from "./records.ts";
 import { UNKNOWN_FIELDS } from "./unknown-fields.ts";
@@ -19,6 +20,7 @@ export const STORIES: readonly Story[] = [
   ...UNKNOWN_FIELDS,
   ...MIGRATIONS,
   ...BUILDS,
+  ...GUARDS,
 ];
 
 export function edgeCaseClient(context: ClientContext, story: Story): Client {

@@ -2,7 +2,8 @@
 import { keyToBytes } from "../../../../engine/base/bytes.ts";
 import { countEntries } from "../../../../engine/client/collections/counts.ts";
 import type { Layout } from "../../../../engine/client/collections/layout.ts";
-import { buildIndex, dropIndex } from "../../../../engine/client/collections/maintenance.ts";
+import { dropIndex } from "../../../../engine/client/collections/drop.ts";
+import { buildIndex } from "../../../../engine/client/collections/maintenance.ts";
 import type { Transaction } from "../../../../engine/client/txn/transaction.ts";
 import type { TxnClient } from "../../../../engine/client/txn/txn-client.ts";
 import { LEASE } from "../../../checkers/collections/calls.ts";

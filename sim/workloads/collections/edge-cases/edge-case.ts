@@ -6,7 +6,7 @@
 import { type Key, keyFromBytes, keyToBytes } from "../../../../engine/base/bytes.ts";
 import type { Layout } from "../../../../engine/client/collections/layout.ts";
 import { putRecord } from "../../../../engine/client/collections/records.ts";
-import type { Ports } from "../../../../engine/client/ports.ts";
+import type { BodyTracker, Observer, Ports, RunningBody } from "../../../../engine/client/ports.ts";
 import type { Transaction } from "../../../../engine/client/txn/transaction.ts";
 import type { TxnClient } from "../../../../engine/client/txn/txn-client.ts";
 import type { Error as RegionError } from "../../../../engine/protocol/gen/errorpb.ts";
@@ -38,6 +38,7 @@ export class EdgeCase extends OwnCollection {
   readonly clock: Ports["clock"];
   readonly #context: ClientContext;
   readonly #link: Link;
+  readonly #ports: Ports;
 
   constructor(context: ClientContext, ports: Ports, operation: string) {
     const link: Link = { requests: [], before: undefined };
@@ -59,6 +60,21 @@ export class EdgeCase extends OwnCollection {
     this.clock = ports.clock;
     this.#context = context;
     this.#link = link;
+    this.#ports = ports;
+  }
+
+  /**
+   * A client that knows when a transaction's function is running, as Node.js tells a real one. That
+   * is only right while the story makes no call beside that function.
+   */
+  clientThatFollowsBodies(): TxnClient {
+    const running: RunningBody[] = [];
+    const bodies: BodyTracker = {
+      run: (body, work) => (running.push(body), work().finally(() => running.pop())),
+      enclosing: () => running,
+    };
+    const observer: Observer = { trace: (_, __, run) => run(), useSignal: () => undefined, bodies };
+    return libraryOf(this.#context.world, { ...this.#ports, observer }).txn;
   }
 
   release(name: ReleaseName): Layout {

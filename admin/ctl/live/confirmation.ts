@@ -1,14 +1,18 @@
-/** Gets the operator's consent before a change lowers redundancy. */
+/**
+ * Gets the operator's consent before a change that can do harm, such as one that lowers redundancy.
+ */
 import { createInterface } from "node:readline";
 import { printable } from "../../../runtime/printable.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
+
+export const isAtTerminal = (): boolean => process.stderr.isTTY && process.stdin.isTTY;
 
 /** Asks on a terminal, and otherwise refuses `action`. Not for a command that has `--yes`. */
 export async function demandConsent(action: string, losses: string): Promise<void> {
   const refuse = (cause: string): never => {
     throw new CommandError(EXIT.refused, `cannot ${action}: ${cause}`);
   };
-  if (!process.stderr.isTTY || !process.stdin.isTTY) refuse(`${losses}; pass --yes to confirm`);
+  if (!isAtTerminal()) refuse(`${losses}; pass --yes to confirm`);
   if (!(await confirm(`warning: ${losses}. Do you want to ${action}?`)))
     refuse("it was not confirmed");
 }
