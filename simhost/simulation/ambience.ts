@@ -2,6 +2,7 @@
  * Intercepts sources of nondeterminism (clocks, timers, randomness, network) by replacing globals
  * and functions of Node's modules.
  */
+/// <reference lib="esnext.temporal" />
 import nodeCrypto, * as cryptoExports from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
 import * as processExports from "node:process";
@@ -21,23 +22,34 @@ export type Asked = (name: string, matter: Matter, original?: Callable) => Calla
 
 const TIMERS = ["setTimeout", "setInterval", "setImmediate"];
 const CLEARS = ["clearTimeout", "clearInterval", "clearImmediate"];
-const DRAWS = ["randomUUID", "randomBytes", "randomInt", "randomFill", "randomFillSync"];
+const DRAWS = [
+  "randomUUID",
+  "randomUUIDv7",
+  "randomBytes",
+  "randomInt",
+  "randomFill",
+  "randomFillSync",
+];
+/** Old names of `randomBytes`, which no module can import by name. */
+const OLD_DRAWS = ["pseudoRandomBytes", "prng", "rng"];
+const NOW = ["instant", "zonedDateTimeISO", "plainDateTimeISO", "plainDateISO", "plainTimeISO"];
 
 /** The intercepted functions, by owner object. */
 const CALLS: readonly (readonly [Matter, prefix: string, owner: object, keys: string[]])[] = [
   ["clock", "performance.", performance, ["now"]],
   ["clock", "process.hrtime.", process.hrtime, ["bigint"]],
   ["clock", "process.", process, ["hrtime", "uptime"]],
+  ["clock", "Temporal.Now.", Temporal.Now, NOW],
   ["timer", "", globalThis, TIMERS],
   ["timer", "", timers, TIMERS],
   ["timer", "timers/promises.", promised, TIMERS],
-  ["timer", "scheduler.", promised.scheduler, ["wait"]],
+  ["timer", "scheduler.", promised.scheduler, ["wait", "yield"]],
   ["clearing", "", globalThis, CLEARS],
   ["clearing", "", timers, CLEARS],
   ["timer", "AbortSignal.", AbortSignal, ["timeout"]],
   ["chance", "Math.", Math, ["random"]],
   ["chance", "crypto.", crypto, ["randomUUID", "getRandomValues"]],
-  ["chance", "crypto.", nodeCrypto, DRAWS],
+  ["chance", "crypto.", nodeCrypto, [...DRAWS, ...OLD_DRAWS]],
   ["network", "", globalThis, ["fetch"]],
 ];
 
@@ -93,6 +105,8 @@ export function trapNewFetch(asked: Asked): (() => void) | undefined {
 
 const traps = new WeakSet<Callable>();
 
+export const isTrap = (value: unknown): boolean => traps.has(value as Callable);
+
 function trapped(target: Callable, name: string, matter: Matter, asked: Asked): Callable {
   const trap = new Proxy(target, {
     apply: (original, self, args: never[]) =>
@@ -119,7 +133,7 @@ export function trapNamedImports(asked: Asked): void {
   let isComplete = true;
   for (const [matter, prefix, owner, keys] of CALLS) {
     const named = NAMED_EXPORTS.get(owner);
-    for (const key of named === undefined ? [] : keys) {
+    for (const key of keys.filter((one) => named !== undefined && one in named)) {
       const found = Reflect.get(named!, key) as Callable;
       const original = Object.getOwnPropertyDescriptor(owner, key)!;
       isComplete &&= traps.has(found);

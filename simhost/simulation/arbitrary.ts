@@ -4,6 +4,7 @@
  */
 import * as fc from "fast-check";
 import {
+  ALL_CALL_FAULTS,
   CALL_FAULT_NAMES,
   FAULT_NAMES,
   type AnyFaultName,
@@ -14,9 +15,10 @@ import { AIMED_CRASHES, type CompleteOptions } from "../../sim/frontends/simulat
 import { findCaller } from "./callers.ts";
 // Through the index, so that the bundle keeps `callers.ts` in one file with the traps.
 import { SimulationError } from "./index.ts";
-import { refuseNullOptions, warnUnknownOptions } from "./unknown-options.ts";
+import { refuseNullOptions, refuseUnknownOptions } from "./option-checks.ts";
 import { runAgain, withRemark } from "./error.ts";
-import { asShrinks, noShrink, throwReport } from "./fast-check-versions.ts";
+import { isResult } from "./results.ts";
+import { acceptOutputs, asShrinks, noShrink, throwReport } from "./fast-check-versions.ts";
 import { trustedFailure } from "./reruns.ts";
 import { reportLast, sources } from "./unreached.ts";
 
@@ -47,7 +49,11 @@ export function arbitraryScenario(
     maxStores = 5,
     ...unknown
   } = constraints;
-  warnUnknownOptions("arbitraryScenario()", unknown, ["faults", "maxFaults", "maxStores"]);
+  refuseUnknownOptions("arbitraryScenario()", unknown, ["faults", "maxFaults", "maxStores"]);
+  const unnamed = faults.find((name) => !ALL_FAULTS.includes(name));
+  if (unnamed !== undefined)
+    throw new TypeError(`there is no fault "${unnamed}": the faults are ${ALL_FAULTS.join(", ")}`);
+  acceptOutputs(isResult);
   const timed = faults.filter(isTimedFault);
   const clusters: fc.Arbitrary<Scenario> = fc.record({
     seed: noShrink(fc.nat()),
@@ -76,6 +82,8 @@ function namingCrashes(
   const others = faults.filter((name) => name !== "call-crashes").slice(0, maxFaults - 2);
   return { ...scenario, faults: [...others, ...AIMED_CRASHES] };
 }
+
+const ALL_FAULTS: readonly AnyFaultName[] = [...FAULT_NAMES, ...ALL_CALL_FAULTS];
 
 /** One run in so many has a larger cluster, which costs ten times as much. */
 const CLUSTER_ONE_IN = 20;

@@ -14,8 +14,9 @@ import { Coverage } from "./coverage.ts";
 import { SimulationError, withRemark } from "./error.ts";
 import { OUTLIVED, repeats as isRepeatable, rerun, type Run } from "./reruns.ts";
 import { isSkip } from "./skips.ts";
-import { simulateOnce, type SimulationOptions } from "./simulate.ts";
-import { refuseNullOptions } from "./unknown-options.ts";
+import { asResult } from "./results.ts";
+import { OPTION_NAMES, simulateOnce, type SimulationOptions } from "./simulate.ts";
+import { refuseNullOptions, refuseUnknownOptions } from "./option-checks.ts";
 
 /** As for `simulate`, but the defaults are one store, one member and the usual settings. */
 export interface EachFaultOptions extends Omit<SimulationOptions, "faults" | "schedule"> {
@@ -52,6 +53,7 @@ export async function simulateEachFault(
   options: EachFaultOptions = {},
 ): Promise<EachFaultResult> {
   refuseNullOptions("simulateEachFault()", options);
+  refuseUnknownOptions("simulateEachFault()", options, [...OPTION_NAMES, "maxRuns"]);
   const { maxRuns: bound, ...given } = options;
   const maxRuns = bound ?? 1000;
   const { faults = CALL_FAULT_NAMES, coverage = new Coverage() } = given;
@@ -92,7 +94,7 @@ export async function simulateEachFault(
   if (untried > 0 && bound === undefined)
     warn(`tried ${runs} of ${runs + untried} faults; set maxRuns`);
   if (missed > 0) warn(`did not reach the requests of ${missed} faults. ${OUTLIVED}`);
-  return { requests: targets.length, runs, untried: untried + missed, coverage };
+  return asResult({ requests: targets.length, runs, untried: untried + missed, coverage });
 }
 
 const warn = (text: string): void =>

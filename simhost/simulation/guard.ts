@@ -18,6 +18,7 @@ import { routeCalls, sharedClients } from "./clients.ts";
 import { type Inside, inside, unlessCrashed } from "./context.ts";
 import { callMock } from "./mocked-fetch.ts";
 import { createLoad, disposeModules } from "./modules/load.ts";
+import { refuseUnknownOptions } from "./option-checks.ts";
 import { type Steps, Turns } from "./outside.ts";
 import type { SimulatedProcess } from "../../sim/frontends/simulation/process.ts";
 import type { Simulation, Watch } from "../../sim/frontends/simulation/simulation.ts";
@@ -156,8 +157,10 @@ export class Guard implements Watch {
     return (given) => {
       this.#note = given.note;
       // The first process supervises all others, whichever of them starts one.
-      const process: Simulation["process"] = (next, options) =>
-        this.within(given, () => given.process((own) => this.#run(own, next), options));
+      const process: Simulation["process"] = (next, options) => {
+        refuseUnknownOptions("process()", options ?? {}, ["restart"]);
+        return this.within(given, () => given.process((own) => this.#run(own, next), options));
+      };
       return this.#run({ ...given, process }, body);
     };
   }

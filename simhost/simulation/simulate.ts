@@ -32,7 +32,8 @@ import { Review } from "./report/review.ts";
 import { correctStacks } from "./modules/source-lines.ts";
 import { isSkip } from "./skips.ts";
 import type { Snapshot } from "../../engine/client/reads/snapshot.ts";
-import { refuseNullOptions, warnOnce, warnUnknownOptions } from "./unknown-options.ts";
+import { asResult } from "./results.ts";
+import { refuseNullOptions, refuseUnknownOptions } from "./option-checks.ts";
 import { displayName } from "../../sim/base/labels.ts";
 import type { CoprocessorPlugin } from "../../engine/plugin/types.ts";
 import { validatePlugin } from "../../runtime/plugins/validate.ts";
@@ -86,13 +87,25 @@ export async function simulate<T>(
   try {
     const result = await simulateOnce(body, options, {});
     noteOutcome(run, options);
-    return result;
+    return asResult(result);
   } catch (error) {
     if (error instanceof SimulationError) noteOutcome(run, options, error);
     throw error;
   }
 }
 
+export const OPTION_NAMES: readonly string[] = [
+  ...Object.keys(DEFAULTS),
+  "setup",
+  "invariant",
+  "ambient",
+  "html",
+  "coverage",
+  "plugins",
+];
+
+/** A property test makes the same call hundreds of times, and gets one warning. */
+let hasWarnedOfAwait = false;
 const LACKS_AWAIT =
   "the simulated function returned as soon as it had started a process. That stops the process, " +
   "so its errors cannot fail the run: await it, or await Promise.all() of several";
@@ -112,15 +125,7 @@ export async function simulateOnce<T>(
 ): Promise<SimulationResult<T>> {
   refuseNullOptions("simulate()", options);
   const { setup, invariant, html, coverage, ambient = "refuse", plugins = {}, ...given } = options;
-  warnUnknownOptions("simulate()", given, [
-    ...Object.keys(DEFAULTS),
-    "setup",
-    "invariant",
-    "ambient",
-    "html",
-    "coverage",
-    "plugins",
-  ]);
+  refuseUnknownOptions("simulate()", given, OPTION_NAMES);
   const whole = completed(given);
   const problem =
     problemOf(whole) ?? problemOfAmbient(ambient) ?? problemOfInvariant(invariant, whole);
@@ -163,7 +168,10 @@ export async function simulateOnce<T>(
     problems.push(`a bug in Rutile: ${displayName(check)} is violated: ${text}${kindNote(check)}`);
   }
   if (end.type === "returned" && problems.length === 0) {
-    if (run.lacksAwait) warnOnce(LACKS_AWAIT, "RUTILE_UNAWAITED_PROCESS");
+    if (run.lacksAwait && !hasWarnedOfAwait) {
+      hasWarnedOfAwait = true;
+      process.emitWarning(LACKS_AWAIT, { code: "RUTILE_UNAWAITED_PROCESS" });
+    }
     if (coverage !== undefined) addRun(coverage, run.reached);
     else if (needsReport && options.schedule === undefined) noteRun(options.faults, run.reached);
     return { value: end.value, trace, events, virtualMs, story: storyOf(run.lines) };

@@ -8,12 +8,31 @@ export const simulated = (name: string, process: SimulatedProcess): Callable | u
 
 const wallClock = ({ nowMs }: SimulatedProcess): Callable => nowMs;
 
+const instantOf = ({ nowMs }: SimulatedProcess): Temporal.Instant =>
+  Temporal.Instant.fromEpochMilliseconds(Math.floor(nowMs()));
+
+const inZone =
+  (convert: (time: Temporal.ZonedDateTime) => unknown) =>
+  (process: SimulatedProcess): Callable =>
+  (zone: Temporal.TimeZoneLike = Temporal.Now.timeZoneId()) =>
+    convert(instantOf(process).toZonedDateTimeISO(zone));
+
+const randomBytes =
+  (process: SimulatedProcess): Callable =>
+  (size: number, done?: Done<Buffer>) =>
+    answer(fill(process, Buffer.alloc(size)), done);
+
 const VIRTUAL: Readonly<Record<string, (process: SimulatedProcess) => Callable>> = {
   "Date.now()": wallClock,
   "Date()": wallClock,
   "new Date()": wallClock,
   "Intl.DateTimeFormat.format()": wallClock,
   "Intl.DateTimeFormat.formatToParts()": wallClock,
+  "Temporal.Now.instant()": (process) => () => instantOf(process),
+  "Temporal.Now.zonedDateTimeISO()": inZone((time) => time),
+  "Temporal.Now.plainDateTimeISO()": inZone((time) => time.toPlainDateTime()),
+  "Temporal.Now.plainDateISO()": inZone((time) => time.toPlainDate()),
+  "Temporal.Now.plainTimeISO()": inZone((time) => time.toPlainTime()),
   "performance.now()": ({ monotonicMs }) => monotonicMs,
   "process.uptime()":
     ({ monotonicMs }) =>
@@ -50,6 +69,7 @@ const VIRTUAL: Readonly<Record<string, (process: SimulatedProcess) => Callable>>
     },
   "scheduler.wait()": (process) => (ms: number, how?: Abortable) =>
     pause(process, ms, undefined, how),
+  "scheduler.yield()": (process) => () => pause(process, 0, undefined),
   "AbortSignal.timeout()": (process) => (ms: number) => {
     const controller = new AbortController();
     const reason = new DOMException("The operation was aborted due to timeout", "TimeoutError");
@@ -59,9 +79,17 @@ const VIRTUAL: Readonly<Record<string, (process: SimulatedProcess) => Callable>>
 
   "Math.random()": ({ random }) => random,
   "crypto.getRandomValues()": (process) => (view: ArrayBufferView) => fill(process, view),
-  "crypto.randomUUID()": (process) => () => uuid(fill(process, Buffer.alloc(16))),
-  "crypto.randomBytes()": (process) => (size: number, done?: Done<Buffer>) =>
-    answer(fill(process, Buffer.alloc(size)), done),
+  "crypto.randomUUID()": (process) => () => uuid(4, fill(process, Buffer.alloc(16))),
+  "crypto.randomUUIDv7()": (process) => () => {
+    const bytes = fill(process, Buffer.alloc(16));
+    // The first 48 bits are the time.
+    bytes.writeUIntBE(Math.floor(process.nowMs()), 0, 6);
+    return uuid(7, bytes);
+  },
+  "crypto.randomBytes()": randomBytes,
+  "crypto.pseudoRandomBytes()": randomBytes,
+  "crypto.prng()": randomBytes,
+  "crypto.rng()": randomBytes,
   "crypto.randomInt()":
     (process) =>
     (...args: readonly (number | Done<number> | undefined)[]) => {
@@ -233,8 +261,8 @@ function partOf(view: Fillable, offset = 0, size?: number): Uint8Array {
   return whole.subarray(offset * width, size === undefined ? undefined : (offset + size) * width);
 }
 
-function uuid(bytes: Buffer): string {
-  bytes[6] = ((bytes[6] ?? 0) & 0x0f) | 0x40;
+function uuid(version: number, bytes: Buffer): string {
+  bytes[6] = ((bytes[6] ?? 0) & 0x0f) | (version << 4);
   bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80;
   return bytes.toString("hex").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }

@@ -10,7 +10,7 @@ import { STATUSES } from "../../sim/runs/timeline/timeline.ts";
 import { compileScenario } from "../../simhost/scenarios/compile.ts";
 import { loadScenario } from "../../simhost/scenarios/load.ts";
 import { formatReference, parseReference } from "../../simhost/scenarios/reference.ts";
-import { type ScenarioDefinition, simulate } from "../../simhost/simulation/index.ts";
+import type { ScenarioDefinition } from "../../simhost/simulation/index.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("scenario definitions");
@@ -178,16 +178,6 @@ test("overrides change a built-in scenario, and a reference keeps any path", asy
   assert.equal([cluster.stores, safetyMs], [[5], 1500]);
   const reference = { source: "it's $(my) --stores 2.mjs", stores: 4, duration: "2s" };
   assert.equal(parseReference(formatReference(reference.source, reference)), reference);
-});
-
-test("simulate warns once about an unknown option, and runs", async () => {
-  const warnings: string[] = [];
-  const collect = ({ message }: Error): void => void warnings.push(message);
-  process.on("warning", collect);
-  const options = { stores: 1, members: 1, faults: [], fault: ["crashes"] } as const;
-  for (const n of [1, 2]) assert.is((await simulate(() => Promise.resolve(n), options)).value, n);
-  process.off("warning", collect);
-  assert.is(warnings.filter((text) => text.includes('unknown option "fault"')).length, 1);
 });
 
 test("operations call the scenario's plugins", async () => {

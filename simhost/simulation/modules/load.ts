@@ -9,7 +9,7 @@ import {
 import { lifeOf } from "../../../sim/frontends/simulation/supervisor.ts";
 import { fileOfCaller } from "../callers.ts";
 import { type Inside, inside, unlessCrashed } from "../context.ts";
-import { refuseNullOptions, warnUnknownOptions } from "../unknown-options.ts";
+import { refuseNullOptions, refuseUnknownOptions } from "../option-checks.ts";
 import { ModuleRegistry } from "./registry.ts";
 
 /** By simulation, and then by connection, which a process gets anew at each start. */
@@ -53,7 +53,7 @@ export function disposeModules(simulation: object): void {
 
 function sharedOf(options: LoadOptions): [string, object][] {
   refuseNullOptions("load()", options);
-  warnUnknownOptions("load()", options, ["shared"]);
+  refuseUnknownOptions("load()", options, ["shared"]);
   const { shared = {} } = options;
   const isExports = (value: unknown): boolean =>
     Object(value) === value && !(value instanceof Promise);
