@@ -53,7 +53,6 @@ export function arbitraryScenario(
   const unnamed = faults.find((name) => !ALL_FAULTS.includes(name));
   if (unnamed !== undefined)
     throw new TypeError(`there is no fault "${unnamed}": the faults are ${ALL_FAULTS.join(", ")}`);
-  acceptOutputs(isResult);
   const timed = faults.filter(isTimedFault);
   const clusters: fc.Arbitrary<Scenario> = fc.record({
     seed: noShrink(fc.nat()),
@@ -82,6 +81,8 @@ function namingCrashes(
   const others = faults.filter((name) => name !== "call-crashes").slice(0, maxFaults - 2);
   return { ...scenario, faults: [...others, ...AIMED_CRASHES] };
 }
+
+acceptOutputs(isResult);
 
 const ALL_FAULTS: readonly AnyFaultName[] = [...FAULT_NAMES, ...ALL_CALL_FAULTS];
 

@@ -47,8 +47,10 @@ test("the time counts from the call, and reads tell it, also typed and before th
     const notes = subspace("expiring notes", { key: ["integer"], value: codecs.text });
     const t = await client.begin();
     await outlive(ports);
-    await notes.insert(t, [1], "first");
-    await notes.put(t, [1], "x", { expireInMs: 999.5 });
+    await Promise.all([
+      notes.insert(t, [1], "first"),
+      notes.put(t, [1], "x", { expireInMs: 999.5 }),
+    ]);
     await notes.put(t, [2], "y", { expireInMs: undefined });
     const expiresAtMs = physicalOf(t.startTs) + 1700;
     for (const reader of [t, client]) {

@@ -128,6 +128,50 @@ test("four callers write what one writes, in about its time, and the position on
     assert.ok(four.keys < one.keys + 30 && four.ms < 1.3 * one.ms, JSON.stringify([one, four]));
   }));
 
+test("callers share the rebuild of an index whose entries a migration changes", () =>
+  cluster.run(async (client, ports) => {
+    await filled(client, "rebuilt", mails(300), { indexes: { unique } });
+    const migrations = { 2: ({ mail }: any) => ({ mail: mail.toUpperCase() }) };
+    const next = collection("rebuilt", { ...types, version: 2, migrations, indexes: { unique } });
+    await Promise.all([1, 2, 3].map(() => migrate(cluster.clientOf(ports), [next])));
+    assert.equal((await next.indexes.unique.get(client, ["M7"]))?.key, [7]);
+    assert.equal(await next.indexes.unique.check(client), EXACT);
+  }));
+
+test("a failure leaves the indexes that it was to rebuild, and those that another call has built", () =>
+  cluster.run(async (client, ports) => {
+    const rebuilt = await filled(client, "kept", ["a"], { indexes: { unique } });
+    const late = await filled(client, "late", ["a"]);
+    await filled(client, "shared", ["a"]);
+    const migrations = { 2: ({ mail }: any) => ({ mail: mail.toUpperCase() }) };
+    const next = [
+      collection("kept", { ...types, version: 2, migrations, indexes: { unique } }),
+      collection("shared", { ...types, indexes: { unique } }),
+      collection("late", { ...types, indexes: { unique } }),
+    ] as const;
+    const onPlan = () =>
+      Promise.all([
+        late.put(client, [1], { mail: "a" }),
+        migrate(cluster.clientOf(ports), [next[1]]),
+      ]);
+    await failure(migrate(client, next, { onPlan }), "exists", /the running release can write$/);
+    for (const users of [rebuilt, next[1]])
+      await failure(users.put(client, [1], { mail: "a" }), "exists", /has the same value/);
+  }));
+
+test("a build does not continue the entries of another function", () =>
+  cluster.run(async (client) => {
+    await filled(client, "corrected", mails(1000));
+    const declare = (of: typeof byMail.of) =>
+      collection("corrected", { ...types, indexes: { byMail: { ...byMail, of } } });
+    const stop = new AbortController();
+    const onProgress = ({ records }: any) => records > 0 && stop.abort();
+    const mistaken = declare(({ mail }) => [`${mail}?`]).indexes.byMail;
+    await failure(mistaken.build(client, { signal: stop.signal, onProgress }), "cancelled", /./);
+    await migrate(client, [declare(byMail.of)]);
+    assert.equal(await declare(byMail.of).indexes.byMail.check(client), EXACT);
+  }));
+
 test("a build takes over from one that has died", () =>
   cluster.run(async (client, ports) => {
     await filled(client, "died", mails(1000));

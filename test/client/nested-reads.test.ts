@@ -3,6 +3,7 @@ import { AsyncResource } from "node:async_hooks";
 import * as assert from "uvu/assert";
 import { codecs, collection, subspace, type TxnClient } from "../../runtime/client/index.ts";
 import { observer } from "../../runtime/client/tracing.ts";
+import { open } from "../../runtime/embedded/index.ts";
 import { suite } from "../harness.ts";
 import { failure, idsOf } from "./collection-support.ts";
 import { SimulatedCluster } from "./simulated.ts";
@@ -105,6 +106,21 @@ test("a key that the function writes separately does not conflict, but its neigh
       /separate/,
     );
   }));
+
+test("a write of the same key to another database leaves the read validated", async () => {
+  const [main, mirror] = [await open(":memory:"), await open(":memory:")];
+  const rival = AsyncResource.bind(() => main.client.put("seat", "Bob"));
+  const booking = main.client.transaction(
+    async (t) => {
+      await main.client.get("seat");
+      await Promise.all([mirror.client.put("seat", "Ada"), rival(), t.put("ticket", "Ada")]);
+    },
+    { attempts: 1 },
+  );
+  await failure(booking, "conflict", /separate/).finally(() =>
+    Promise.all([main.close(), mirror.close()]),
+  );
+});
 
 test("a value that expires before the commit conflicts", () =>
   simulated.run(async (_, ports) => {

@@ -46,6 +46,21 @@ test("the fields follow a merge, an edit with immer, and the objects of a frozen
     deepStrictEqual(await updated(client, sorted, [ada, bob], edit), [bob, zoe]);
   }));
 
+test("after a deletion, a new inner object replaces one with unknown fields, and the others stay", () =>
+  withClient(async (client) => {
+    const [older, newer] = releases(z.object({ owner: person, guests: z.array(person) }));
+    await newer.put(client, [1], { owner: ada, guests: [ada, bob], note: "kept" });
+    const eve = { name: "Eve" };
+    await client.transaction(async (t) => {
+      const read = await older.get(t, [1]);
+      const next = { ...read, owner: eve, guests: [eve, read.guests[1]] };
+      await rejects(older.put(t, [1], next), /delete the record, and then put it/);
+      await older.delete(t, [1]);
+      await older.put(t, [1], next);
+    });
+    deepStrictEqual(await newer.get(client, [1]), { owner: eve, guests: [eve, bob], note: "kept" });
+  }));
+
 test("an object that the schema shares between reads gets no fields of one of them", () =>
   withClient(async (client) => {
     const nobody = { name: "" };

@@ -195,10 +195,11 @@ test("a backup of a collection has its indexes, in the documented format", async
         [key, value].map((bytes) =>
           Buffer.from(bytes)
             .toString("latin1")
-            .replaceAll(/\d{15,}/g, "ID"),
+            .replaceAll(/\d{15,}/g, "ID")
+            .replaceAll(/(?<="functions":\[")[0-9a-z]{1,11}/g, "DIGEST"),
         ),
       );
-    const rest = '"state":"ready","id":"ID","version":1,"minVersion":1';
+    const rest = '"state":"ready","id":"ID","version":1,"minVersion":1,"functions":["DIGEST"]';
     const indexes = `{"name":"byCode","key":["string"],"unique":true,${rest}},{"name":"byDepot","key":["string"],"unique":false,${rest}}`;
     assert.equal(pairs, [
       [`\x02${prefix}\0\x15\x01`, 'rutile/v1 {"code":"a","depot":"x"}'],

@@ -237,8 +237,8 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     "IX53",
     "a failed migration keeps its new indexes",
     "migration.ts",
-    "if (!isOfRecords) return;",
-    "if (begun.length > 0) return;",
+    "if (steps.length === 0) return;",
+    "if (steps.length >= 0) return;",
   ),
   bug(
     "IX54",

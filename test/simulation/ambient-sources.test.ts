@@ -1,4 +1,5 @@
 /** Fails when Node.js gains a clock, a timer or a source of randomness that no trap knows. */
+import { execFileSync } from "node:child_process";
 import { builtinModules } from "node:module";
 import * as assert from "uvu/assert";
 import { isTrap, trapAmbience } from "../../simhost/simulation/ambience.ts";
@@ -44,6 +45,15 @@ function* functionsOf(path: string, owner: any, depth: number): Generator<[strin
   }
 }
 
+/** The libraries of other tests add globals of their own. */
+function globalsOfNode(): object {
+  const program = "console.log(Object.getOwnPropertyNames(globalThis).join())";
+  const input = { input: program, encoding: "utf8" } as const;
+  const names = execFileSync(process.execPath, ["--input-type=module"], input).trim().split(",");
+  const getters = names.map((name) => [name, { get: () => Reflect.get(globalThis, name) }]);
+  return Object.defineProperties({}, Object.fromEntries(getters));
+}
+
 test("each function whose name suggests time or chance is trapped, or has been reviewed", () => {
   const modules = builtinModules.filter((name) => !SKIPPED.test(name));
   const owners = modules.map((name) => [name, process.getBuiltinModule(name)] as const);
@@ -53,7 +63,7 @@ test("each function whose name suggests time or chance is trapped, or has been r
   const undo = trapAmbience(() => undefined);
   const untrapped = new Set<string>();
   try {
-    for (const [path, owner] of [["", globalThis] as const, ...owners])
+    for (const [path, owner] of [["", globalsOfNode()] as const, ...owners])
       for (const [name, value] of functionsOf(path, owner, path === "" ? 2 : 1)) {
         const isSuspect =
           SUSPECT.test(name.split(".").at(-1)!) || /^Temporal\.Now|^timers/.test(name);

@@ -6,7 +6,6 @@
  * has ended, or has not renewed for `LEAD_MS`. Two builds that both lead are only slower, so no
  * invariant depends on this.
  */
-import { keyToBytes } from "../../base/bytes.ts";
 import { LOGICAL_COUNT } from "../../base/timestamp.ts";
 import { Ending } from "../calls/signals.ts";
 import { ClientError } from "../errors.ts";
@@ -14,7 +13,7 @@ import type { Cluster } from "../routing/cluster.ts";
 import { changeIndex, type IndexChange } from "./definition.ts";
 import type { IndexWork } from "./index-work.ts";
 import { pause } from "./leases.ts";
-import { decodeDefinition, type StoredIndex, storedOf } from "./stored-index.ts";
+import type { StoredIndex } from "./stored-index.ts";
 
 /** How long the others wait for a build that has died. Part of the stored format. */
 export const LEAD_MS = 6000;
@@ -51,18 +50,13 @@ export class BuildLead {
   ): Promise<StoredIndex | undefined> {
     const work = this.#work;
     for (let seen: StoredIndex["builder"], stillMs = 0; ; stillMs += POLL_MS) {
-      const snapshot = await work.client.snapshot(undefined, work.step);
-      const bytes = await snapshot.get(keyToBytes(work.layout.definitionKey), work.step);
-      const stored = storedOf(
-        bytes && decodeDefinition(work.layout.title, bytes).indexes,
-        work.name,
-      );
-      if (stored === undefined || stored.state === "dropping") throw work.overtaken();
+      const { stored, readTs } = await work.read();
+      if (stored === undefined) throw work.overtaken();
       if (!needsBuild(stored)) return stored;
       const { builder } = stored;
       if (builder?.at !== seen?.at) [seen, stillMs] = [builder, 0];
       // The oracle may stand still, as under a test's clock, so the time of this wait counts too.
-      const isFree = builder === undefined || hasLapsed(builder, snapshot.timestamp);
+      const isFree = builder === undefined || hasLapsed(builder, readTs);
       if ((isFree || stillMs > LEAD_MS) && (await this.#claim(stored))) return undefined;
       await onWait();
       await pause(this.#cluster, POLL_MS, work.step);

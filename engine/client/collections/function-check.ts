@@ -11,6 +11,7 @@ import type { Key } from "../../base/bytes.ts";
 import { keyText } from "../bytes.ts";
 import { Backoff } from "../calls/backoff.ts";
 import { ClientError } from "../errors.ts";
+import { isArchived } from "../reads/internals.ts";
 import { compareIfSmall, compareInBackground } from "./comparison.ts";
 import { note, stateOf } from "./connection-state.ts";
 import { LEASE_TIMESTAMPS } from "./definition.ts";
@@ -101,7 +102,8 @@ async function sharedVerdict(check: Check, uses: number): Promise<Verdict> {
   const run = async (options: Check["options"]): Promise<Verdict> => {
     hasRun = true;
     const sample = await compareSample({ ...check, options });
-    const isNew = !sample.isEmpty && !sample.offender && !knowsFunction(stored, index);
+    const mayCompare = !sample.isEmpty && !sample.offender && !isArchived(check.snapshot);
+    const isNew = mayCompare && !knowsFunction(stored, index);
     const offender = isNew
       ? await compareIfSmall({ ...check, options }).catch(unlessDenied)
       : sample.offender;

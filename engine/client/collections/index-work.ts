@@ -6,7 +6,7 @@ import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
 import { changeIndex, type IndexChange } from "./definition.ts";
 import type { Layout } from "./layout.ts";
 import { waitForLeases } from "./leases.ts";
-import { type StoredIndex, storedOf } from "./stored-index.ts";
+import { decodeDefinition, type StoredIndex, storedOf } from "./stored-index.ts";
 import { internalsOf } from "./targets.ts";
 import type { MaintenanceOptions } from "./types.ts";
 import { writerOf } from "./writer.ts";
@@ -39,6 +39,18 @@ export class IndexWork {
   change(change: IndexChange, isForgotten: boolean = false): Promise<StoredIndex | undefined> {
     const { client, layout, options, name } = this;
     return changeIndex(client, layout, options, { name, change, isForgotten });
+  }
+
+  /** The stored index, and the timestamp of that read. It is undefined if it is being dropped. */
+  async read(): Promise<{ readonly stored: StoredIndex | undefined; readonly readTs: bigint }> {
+    const { definitionKey, title } = this.layout;
+    const snapshot = await this.client.snapshot(undefined, this.step);
+    const bytes = await snapshot.get(keyToBytes(definitionKey), this.step);
+    const stored = storedOf(bytes && decodeDefinition(title, bytes).indexes, this.name);
+    return {
+      stored: stored?.state === "dropping" ? undefined : stored,
+      readTs: snapshot.timestamp,
+    };
   }
 
   /** Lets `t` commit only while the index has this id, or with undefined while it is absent. */

@@ -36,7 +36,13 @@ import { countRecords } from "./counts.ts";
 import { compareSample } from "./samples.ts";
 import { type Prepare, SortedRuns } from "./sorted-run.ts";
 import { isComplete, type Mark, mismatchOf, newIndex, parseJson } from "./stored-index.ts";
-import { CHANGED, knowsFunction, type StoredIndex, withFunction } from "./stored-index.ts";
+import {
+  CHANGED,
+  digestOf,
+  knowsFunction,
+  type StoredIndex,
+  withFunction,
+} from "./stored-index.ts";
 import { type Survey, surveyIndex } from "./survey.ts";
 import { internalsOf } from "./targets.ts";
 import type { BuildOptions, BuildProgress } from "./types.ts";
@@ -48,17 +54,26 @@ const MAX_DOUBLINGS = 6;
 type Duplicates = { readonly named: readonly Duplicate[]; readonly count: number };
 
 /** All records before the key `next`, which lacks the prefix, have their entries in index `id`. */
-type Progress = { readonly id: string; readonly next: string; readonly records: number };
+interface Progress {
+  readonly id: string;
+  readonly next: string;
+  readonly records: number;
+  /** The digest of the function that has given them. */
+  readonly function: string;
+}
 
+/** `onWork` is called unless a concurrent build does all the work. */
 export const buildIndex = (
   client: TxnClient,
   index: IndexLayout,
   options: BuildOptions = {},
-): Promise<BuildProgress> => new Build(client, index, options).run(index);
+  onWork?: () => void,
+): Promise<BuildProgress> => new Build(client, index, options).run(index, onWork);
 
 class Build extends IndexWork {
   readonly #onProgress: BuildOptions["onProgress"];
   readonly #counts = { records: 0, added: 0, removed: 0 };
+  readonly #function: string;
   #total = 0;
   /** Undefined if the index is complete, so that the build will write little. */
   #lead: BuildLead | undefined;
@@ -66,9 +81,10 @@ class Build extends IndexWork {
   constructor(client: TxnClient, index: IndexLayout, options: BuildOptions) {
     super(client, index.collection, index.name, options);
     this.#onProgress = options.onProgress;
+    this.#function = digestOf(index);
   }
 
-  async run(index: IndexLayout): Promise<BuildProgress> {
+  async run(index: IndexLayout, onWork: (() => void) | undefined): Promise<BuildProgress> {
     const ended = await endedMark(this.client, index, this.step);
     const registered = await this.#register(index, ended);
     const snapshot = await this.client.snapshot(undefined, this.step);
@@ -80,8 +96,9 @@ class Build extends IndexWork {
     const ofOther = await this.#takeLead(stored);
     if (ofOther !== undefined) {
       const isDone = isComplete(ofOther) && !ofOther.hasDuplicates && knowsFunction(ofOther, index);
-      return isDone ? { ...this.#counts } : await this.run(index);
+      return isDone ? { ...this.#counts } : await this.run(index, onWork);
     }
+    if (!isComplete(stored)) onWork?.();
     try {
       return await this.#finish(index, stored, ownMark, snapshot.timestamp);
     } catch (error) {
@@ -104,11 +121,10 @@ class Build extends IndexWork {
     await this.#lead?.stopRenewing();
     const built = await this.change((old, t) => {
       if (old?.id !== stored.id || old.state === "dropping") throw this.overtaken();
-      // A repair may have replaced another function's entries, and a resumed build has mixed them.
-      const isMixed = stored.state === "building" && !knowsFunction(old, index);
-      const exact = isRepair || isMixed ? { ...old, functions: undefined } : old;
+      // The build may have replaced the entries of another function.
+      const exact = isRepair || stored.state === "building" ? { ...old, functions: [] } : old;
       const next: StoredIndex = {
-        ...(isMixed ? exact : withFunction(exact, index)),
+        ...withFunction(exact, index),
         builder: this.#lead?.without(old).builder,
         repaired: isRepair ? String(t.startTs) : old.repaired,
         hasDuplicates: count > 0 || undefined,
@@ -211,7 +227,7 @@ class Build extends IndexWork {
    * entries are missing.
    */
   async #makeExact(index: IndexLayout, stored: StoredIndex): Promise<Duplicates> {
-    const isResumed = (await this.#progressOf(stored)) !== undefined;
+    const isResumed = (await this.#progressOf(stored))?.function === this.#function;
     const entries = isResumed ? 0 : await this.#count(index.entries);
     if (entries > 0 || this.#onProgress !== undefined)
       this.#total = await this.#count(this.layout.records);
@@ -246,11 +262,17 @@ class Build extends IndexWork {
     const found = { named: [] as Duplicate[], count: 0 };
     const save = async (t: Transaction, end: Key, records: number): Promise<void> => {
       if (state !== "building" || found.count > 0) return;
-      const progress: Progress = { id, next: end.slice(start.length), records };
+      const progress: Progress = {
+        id,
+        next: end.slice(start.length),
+        records,
+        function: this.#function,
+      };
       // A build that has lost the lead must not set the position back.
       const bytes = await t.get(this.progressKey, this.step);
       const saved = bytes && (parseJson(bytes) as Progress);
-      if (saved?.id === id && saved.next >= progress.next) return;
+      if (saved?.id === id && saved.function === this.#function && saved.next >= progress.next)
+        return;
       await t.put(this.progressKey, JSON.stringify(progress));
     };
     const advance = async (records: number): Promise<void> => {
@@ -303,11 +325,11 @@ class Build extends IndexWork {
     return found;
   }
 
-  /** Skips what an earlier build has done. */
+  /** Skips what an earlier build with the same function has done. */
   async #resume(stored: StoredIndex, range: { start: Key }): Promise<void> {
     const progress = await this.#progressOf(stored);
     const next = (this.layout.records.start + (progress?.next ?? "")) as Key;
-    if (progress === undefined || next <= range.start) return;
+    if (progress?.function !== this.#function || next <= range.start) return;
     range.start = next;
     this.#counts.records = progress.records;
     this.#report();

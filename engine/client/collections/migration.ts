@@ -28,7 +28,11 @@ import { putRecord } from "./records.ts";
 import { newestSnapshot } from "./relied-definitions.ts";
 import { knowsFunction, storedOf } from "./stored-index.ts";
 import { internalsOf } from "./targets.ts";
+import type { BuildOptions } from "./types.ts";
 import { writerOf } from "./writer.ts";
+
+/** An index gets a new id at its rebuild, and after each build that has found duplicates. */
+const MAX_JOINS = 4;
 
 /** One index of a plan. */
 interface Step extends IndexPlan {
@@ -79,53 +83,65 @@ async function buildAll(
     });
   }
   if (duplicates !== undefined) throw duplicates;
-  const begun: Step[] = [];
-  try {
-    for (const step of steps) {
-      if (step.action !== "build" && step.action !== "rebuild") continue;
+  // A rebuild replaces an index that the running release uses, so it comes last.
+  const builds = ["build", "rebuild"].flatMap((kind) =>
+    steps.filter(({ action }) => action === kind),
+  );
+  /** The builds that this call has led, and the one that is running. */
+  const own: Step[] = [];
+  for (const step of builds) {
+    let hasLed = false;
+    try {
       if (step.state === "different") await dropStored(client, step, options);
-      begun.push(step);
-      await build(client, step, options);
+      await build(client, step, options, () => (hasLed = true));
+    } catch (error) {
+      if (error instanceof ClientError) await takeBack(client, own, step, error, options);
+      throw error;
     }
-  } catch (error) {
-    if (error instanceof ClientError && begun.length > 0)
-      await takeBack(client, begun, error, options);
-    throw error;
+    if (hasLed) own.push(step);
   }
 }
 
 /**
- * Drops the new indexes if records have failed a build, and adds the outcome to `failure`. After
- * any other failure they stay, because a concurrent call may go on, and a repeated one continues.
+ * Drops the indexes that this call has built, if records have failed the build of `failed`, here or
+ * in a concurrent call. After any other failure they stay, because a concurrent call may go on, and
+ * a repeated one continues. It adds the outcome to `failure`.
  */
 async function takeBack(
   client: TxnClient,
-  begun: readonly Step[],
+  built: readonly Step[],
+  failed: Step,
   failure: ClientError,
   options: MigrateOptions,
 ): Promise<void> {
   const [first, ...others] = failure.message.split("\n");
-  const names = begun.map(({ name, of }) => `${name} of ${of.layout.title}`).join(", ");
   const say = (text: string): void => {
     failure.message = [`${first}. ${text}`, ...others].join("\n");
   };
-  const last = begun.at(-1)!;
-  const isOfRecords = failure.reason === "exists" || failure.reason === "misuse";
-  if (!isOfRecords && workOf(client, last, options).isOvertaken(failure)) return;
+  const namesOf = (all: readonly Step[]): string =>
+    all.map(({ name, of }) => `${name} of ${of.layout.title}`).join(", ");
+  const isGone = workOf(client, failed, options).isOvertaken(failure);
+  const steps = isGone ? built : [...built, failed];
+  if (steps.length === 0) return;
   say(
-    `A release that lacks one of these indexes may be unable to write: ${names}. Repeat the ` +
-      "migration, or migrate to the previous declarations with the option `drop`",
+    `A release that lacks one of these indexes may be unable to write: ${namesOf(steps)}. Repeat ` +
+      "the migration, or migrate to the previous declarations with the option `drop`",
   );
-  if (!isOfRecords) return;
+  if (!isGone && failure.reason !== "exists" && failure.reason !== "misuse") return;
   try {
-    for (const step of begun) {
+    for (const step of steps) {
       const isForgotten = step.action === "build" && !step.of.dropped.includes(step.name);
       await dropAsPlanned(workOf(client, step, options), { isPlanned: () => true, isForgotten });
     }
-    say(`The migration has removed its new indexes again, so the running release can write`);
   } catch (error) {
-    if (!(error instanceof ClientError)) throw error;
+    if (error instanceof ClientError) return;
+    throw error;
   }
+  const replaced = steps.filter(({ action }) => action === "rebuild");
+  const loss = `. But it had replaced ${namesOf(replaced)}. Until a migration succeeds, no release can read these, and none checks their uniqueness`;
+  say(
+    `The migration has removed its new indexes again, so the running release can write${replaced.length > 0 ? loss : ""}`,
+  );
 }
 
 /** Spares the processes the comparison that the plan has made. A mismatch marks the index. */
@@ -148,18 +164,29 @@ async function dropStored(client: TxnClient, step: Step, options: MigrateOptions
   await dropAsPlanned(workOf(client, step, options), { isPlanned: ({ id }) => id === planned });
 }
 
+/** If a concurrent call registers the index anew, this joins that build. */
 async function build(
   client: TxnClient,
-  { name, action, of: { layout } }: Step,
+  planned: Step,
   { onProgress, ...options }: MigrateOptions,
+  onWork?: () => void,
 ): Promise<void> {
-  const step = action === "repair" ? "repair" : "build";
-  const of = { collection: layout.title, step, index: name } as const;
+  const { layout } = planned.of;
+  const step = planned.action === "repair" ? "repair" : "build";
+  const of = { collection: layout.title, step, index: planned.name } as const;
   onProgress?.({ ...of, done: 0, total: undefined });
-  await buildIndex(client, layout.indexes.get(name)!, {
+  const given: BuildOptions = {
     ...retryOf(options),
     onProgress: onProgress && (({ records, total }) => onProgress({ ...of, done: records, total })),
-  });
+  };
+  const work = workOf(client, planned, options);
+  for (let joins = 0; ; joins++)
+    try {
+      return void (await buildIndex(client, layout.indexes.get(planned.name)!, given, onWork));
+    } catch (error) {
+      if (joins === MAX_JOINS || !work.isOvertaken(error)) throw error;
+      if ((await work.read()).stored === undefined) throw error;
+    }
 }
 
 const workOf = (client: TxnClient, { name, of }: Step, options: MigrateOptions): IndexWork =>

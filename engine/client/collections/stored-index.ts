@@ -87,7 +87,7 @@ export const withFunction = (stored: StoredIndex, index: IndexLayout): StoredInd
       };
 
 /** Another version gives the same function other values. */
-const digestOf = ({ source, collection }: IndexLayout): string =>
+export const digestOf = ({ source, collection }: IndexLayout): string =>
   fingerprintOf(`${collection.version} ${source}` as Key).toString(36);
 
 export const storedOf = (

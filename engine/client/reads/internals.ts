@@ -10,7 +10,7 @@ import { type BytesLike, keyOf, type KeyValue, type Pair, userPair } from "../by
 import type { Cluster } from "../routing/cluster.ts";
 
 /** The method of a reader that returns its internal interface. Each release has another one. */
-export const INTERNALS: unique symbol = Symbol.for("rutile.internals/0.14");
+export const INTERNALS: unique symbol = Symbol.for("rutile.internals/0.15");
 /** A property, because a program's proxy may take each method that it is asked for as its own. */
 const IGNORES_LOCKS = Symbol.for("rutile.Snapshot.ignoresLocks");
 
@@ -67,3 +67,12 @@ type ScanObserver = (range: KeyRange) => void;
 export const observedBy = (observe: ScanObserver): object => ({ [OBSERVER]: observe });
 export const observerIn = (options: unknown): ScanObserver | undefined =>
   isObject(options) ? (Reflect.get(options, OBSERVER) as ScanObserver | undefined) : undefined;
+
+const ARCHIVED: unique symbol = Symbol.for("rutile.Snapshot.isArchived");
+
+/** For a snapshot that a simulation answers after its run, when no request can be sent. */
+export function markAsArchived(snapshot: object): void {
+  Reflect.set(snapshot, ARCHIVED, true);
+}
+
+export const isArchived = (snapshot: object): boolean => ARCHIVED in snapshot;

@@ -4,6 +4,7 @@ import type { Backoff } from "../calls/backoff.ts";
 import { withWholeTime } from "../calls/error-texts.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import { lockInSteps } from "../writes/lock-batches.ts";
+import { ClientError } from "../errors.ts";
 import type { TransactionInternals } from "./internals.ts";
 
 export async function lockAll(
@@ -40,3 +41,6 @@ export async function tryLock(
   checkOpen();
   return isLocked;
 }
+
+export const needsPessimistic = (): ClientError =>
+  new ClientError("misuse", "getForUpdate needs a transaction begun with { pessimistic: true }");

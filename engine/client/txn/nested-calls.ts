@@ -10,11 +10,12 @@ import type { Committing } from "../commit/commit-plan.ts";
 import { ClientError } from "../errors.ts";
 import type { ClientReadNotes, Ports, RunningBody } from "../ports.ts";
 import type { Cluster } from "../routing/cluster.ts";
+import { isSameDatabase } from "../routing/same-database.ts";
 
 const NO_BODIES: readonly RunningBody[] = [];
 
 /** The functions of the transactions of any client that make this call, the innermost last. */
-export const enclosingBodies = ({ observer }: Ports): readonly RunningBody[] =>
+const enclosingBodies = ({ observer }: Ports): readonly RunningBody[] =>
   observer?.bodies?.enclosing() ?? NO_BODIES;
 
 /** Whether a function of one of `client`'s transactions makes this call, without `separate`. */
@@ -27,11 +28,15 @@ export function enclosingReads(cluster: Cluster, options: unknown): ClientReadNo
   return body && !isSeparate(options) ? body.clientReads() : undefined;
 }
 
+/** The reads of the enclosing functions for which a write to `cluster` is a separate one. */
+export const readsAround = (cluster: Cluster): readonly ClientReadNotes[] =>
+  enclosingBodies(cluster.ports).flatMap((body) =>
+    isSameDatabase(body.cluster, cluster) ? (body.clientReads() ?? []) : [],
+  );
+
 /** For a commit that the functions of other transactions may have begun. */
-export function noteSeparateWrites(ports: Ports, { buffer, deletion }: Committing): void {
-  for (const body of enclosingBodies(ports)) {
-    const reads = body.clientReads();
-    if (reads === undefined) continue;
+export function noteSeparateWrites(cluster: Cluster, { buffer, deletion }: Committing): void {
+  for (const reads of readsAround(cluster)) {
     if (deletion !== undefined) reads.addSeparateWrite(deletion);
     for (const [key, { type }] of buffer.all()) if (type !== "lock") reads.addSeparateWrite(key);
   }

@@ -42,7 +42,7 @@ export class TransactionEnd {
   }
 
   commit(backoff: Backoff): Promise<Timestamp | undefined> {
-    noteSeparateWrites(this.#cluster.ports, this.#dependencies);
+    noteSeparateWrites(this.#cluster, this.#dependencies);
     this.#dependencies.heartbeat.commitCalls = backoff.sent;
     this.result = this.#runCommit(backoff).finally(() => {
       this.#dependencies.heartbeat.stop();

@@ -19,18 +19,12 @@ import type { Footprint } from "./footprint.ts";
 import { guardIn, unlessAhead, viewIn } from "./internal-options.ts";
 import type { TransactionInternals } from "./internals.ts";
 import { Heartbeat } from "../writes/heartbeat.ts";
-import { lockAll } from "./lock-keys.ts";
+import { lockAll, needsPessimistic } from "./lock-keys.ts";
 import { addToBuffer } from "./buffer-write.ts";
 import { nestedWrite } from "./nested-calls.ts";
 import { PessimisticLocks } from "../writes/locking.ts";
-import {
-  CALL_RULES,
-  isSignal,
-  priorityOf,
-  PUT_RULES,
-  RETRY_RULES,
-  SCAN_RULES,
-} from "../options.ts";
+import { CALL_RULES, PUT_RULES, RETRY_RULES, SCAN_RULES } from "../options.ts";
+import { isSignal, priorityOf } from "../options.ts";
 import { PAGE, type Page, type PageRequest, scan } from "../routing/paging.ts";
 import type { Signal, TransactionFacts } from "../ports.ts";
 import { ReadValidation } from "../commit/read-validation.ts";
@@ -49,8 +43,6 @@ import {
   type TransactionOptions,
 } from "../writes/transaction-options.ts";
 import { WriteLocks } from "../writes/write-locks.ts";
-
-const NEEDS_PESSIMISTIC = "getForUpdate needs a transaction begun with { pessimistic: true }";
 
 /**
  * An open transaction, which `TxnClient.begin` returns and `TxnClient.transaction` passes to its
@@ -343,7 +335,7 @@ export class Transaction {
   #lock(key: Key, options: ReadOptions): Promise<Uint8Array | undefined> {
     const locks = this.#writeLocks;
     if (this.#isNested) throw nestedWrite();
-    if (locks === undefined) throw new ClientError("misuse", NEEDS_PESSIMISTIC);
+    if (locks === undefined) throw needsPessimistic();
     return this.#cluster.trace("lock", keyToBytes(key), () => locks.lock(key, options));
   }
 

@@ -15,7 +15,7 @@ import { setConnection } from "../connection.ts";
 import { refuseIgnored } from "../delete-options.ts";
 import { deleteRange, type DeleteRangeOptions } from "./delete-range.ts";
 import { type WatchEvent, Watches, type WatchOptions } from "../feed/watch.ts";
-import { enclosingBodies, enclosingReads, isNested, nestedWrite } from "./nested-calls.ts";
+import { enclosingReads, isNested, nestedWrite, readsAround } from "./nested-calls.ts";
 import {
   BEGIN_RULES,
   CALL_RULES,
@@ -256,8 +256,7 @@ export class TxnClient {
 
   /** A function may return before a separate write that it has begun reaches its commit. */
   #noteWrite(key: Uint8Array): void {
-    for (const body of enclosingBodies(this.#cluster.ports))
-      body.clientReads()?.addSeparateWrite(keyOf(key));
+    for (const reads of readsAround(this.#cluster)) reads.addSeparateWrite(keyOf(key));
   }
 
   #refuseIfNested(options: RetryOptions): void {

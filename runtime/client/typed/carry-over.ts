@@ -2,10 +2,10 @@
  * Decides whether a write may keep the fields that its schema does not know, and from which stored
  * values they come. `unknown-fields.ts` then gives them to their objects.
  */
-import { EMPTY_KEY, type Key } from "../../../engine/base/bytes.ts";
+import type { Key } from "../../../engine/base/bytes.ts";
 import { keyText } from "../../../engine/client/bytes.ts";
 import { connectionOf } from "../../../engine/client/connection.ts";
-import type { Cluster } from "../../../engine/client/routing/cluster.ts";
+import { isSameDatabase } from "../../../engine/client/routing/same-database.ts";
 import type { CodecCall, Complete } from "./codec-call.ts";
 import { copyOf, differences, pathText } from "./fields.ts";
 import type { Origin, Recognised } from "./origins.ts";
@@ -61,8 +61,11 @@ export function carryOver(write: Write, old: Uint8Array | undefined, t: object):
     bytes: old!,
     hasArrived: moves.arrived.has(key),
   };
+  const isPutAnew =
+    old === undefined &&
+    recognised.every(({ origins }) => origins.every(({ source }) => source.key === key));
   const whole = write.encodeWith((schema, value) =>
-    readBack(schema, value, withUnknownFields(schema, value, recognised, replaced)),
+    readBack(schema, value, withUnknownFields(schema, value, recognised, replaced, isPutAnew)),
   );
   noteMoves(moves, key, recognised, replaced);
   return whole;
@@ -81,21 +84,6 @@ function isAtHome(write: Write, { source, path }: Origin, t: object): boolean {
       `read does not know, such as ${JSON.stringify(pathText(firstUnknown(stored, value) ?? []))}. ` +
       `They are never copied to another ${place}. ${OTHER_PLACE}`,
   );
-}
-
-/** A connection is undefined if a program's wrapper hides it. */
-function isSameDatabase(one: object | undefined, other: object | undefined): boolean {
-  if (one === undefined || other === undefined || one === other) return true;
-  const [a, b] = [one as Cluster, other as Cluster];
-  const keyspaceOf = ({ placement, ports }: Cluster): string =>
-    `${placement.keyspaceName} ${ports.keys?.add(EMPTY_KEY)}`;
-  if (keyspaceOf(a) !== keyspaceOf(b)) return false;
-  const ids = [a, b].map(({ placement }) => placement.knownClusterId);
-  if (!ids.includes(0n)) return ids[0] === ids[1];
-  // An embedded database may not have told its id yet. Those in memory all have the same name.
-  const isAlone = ({ ports }: Cluster): boolean =>
-    ports.isOnlyClient === true && ports.closed?.aborted !== true;
-  return a.ports.database === b.ports.database && !(isAlone(a) && isAlone(b));
 }
 
 /** The read of the replaced value, or undefined if the write need not keep any of its fields. */

@@ -35,16 +35,20 @@ interface Claim {
 const REPLACES = "a new object takes the place of the one that has it";
 const AMBIGUOUS =
   "To keep it, change the object that a read has returned, or a copy such as { ...object }. " +
-  "To remove it, delete the record before the put";
+  "To remove it, delete the record, and then put it under the same key";
 
-/** `next` with the unknown fields of its objects. `next` is a result of `schema`. */
+/**
+ * `next` with the unknown fields of its objects. `next` is a result of `schema`. If the record
+ * `isPutAnew` after its deletion, its new objects continue no stored ones.
+ */
 export function withUnknownFields(
   schema: StandardSchema,
   next: unknown,
   recognised: readonly Recognised[],
   replaced: Replaced | undefined,
+  isPutAnew: boolean,
 ): unknown {
-  const merge = new Merge(recognised, replaced);
+  const merge = new Merge(recognised, replaced, isPutAnew);
   const isNew = !recognised.some(({ path }) => path.length === 0);
   const [unknown] = isNew && replaced && isObject(next) ? unknownNames(replaced) : [];
   if (unknown !== undefined && optionOf(schema, next) !== optionOf(schema, replaced!.value))
@@ -68,13 +72,19 @@ class Merge {
   /** The new objects that have no stored one at their place. */
   readonly #added: object[] = [];
   readonly #replaced: Replaced | undefined;
+  readonly #isPutAnew: boolean;
   readonly #sources = new Map<Source, SchemaRead>();
   readonly #parts = new Map<SchemaRead, Map<Path[number], SchemaRead>>();
   /** The objects of the replaced value by their known content. It is made when it is needed. */
   #byContent: Map<string, SchemaRead[]> | undefined;
 
-  constructor(recognised: readonly Recognised[], replaced: Replaced | undefined) {
+  constructor(
+    recognised: readonly Recognised[],
+    replaced: Replaced | undefined,
+    isPutAnew: boolean,
+  ) {
     this.#replaced = replaced;
+    this.#isPutAnew = isPutAnew;
     for (const { path, origins, names } of recognised) {
       const reads = origins.map((origin) => this.#resolve(origin));
       for (const { stored } of reads) this.#claimed.add(stored);
@@ -129,7 +139,7 @@ class Merge {
 
   /** The stored object that a new one continues, if any. */
   #predecessor(next: object, old: SchemaRead | undefined, path: Path): SchemaRead | undefined {
-    if (old === undefined || this.#claimed.has(old.stored)) return undefined;
+    if (old === undefined || this.#isPutAnew || this.#claimed.has(old.stored)) return undefined;
     const isSameKind = isPlain(old.stored) ? fieldsOf(next) : itemsOf(old.stored) && itemsOf(next);
     if (!isSameKind) {
       const lost = firstUnknown(old.stored, old.value, this.#claimed);
@@ -179,7 +189,7 @@ class Merge {
     const refuse = (part: SchemaRead, why: string): never => {
       throw ambiguous([...path, parts.indexOf(part), ...lostIn(part)!], why);
     };
-    if (!parts.some(lostIn)) return [];
+    if (this.#isPutAnew || !parts.some(lostIn)) return [];
     const isNew = (i: number): boolean => !this.#claims.has(JSON.stringify([...path, i]));
     const idOf = (item: unknown): string => contentId(isMap ? (item as unknown[])[0] : item);
     if (!isMap && parts.every(({ value }, i) => isNew(i) && isSame(value, items[i]))) return parts;

@@ -8,6 +8,7 @@ import { setConnection } from "../../../engine/client/connection.ts";
 import type { Cluster } from "../../../engine/client/routing/cluster.ts";
 import type { Page, PageRequest } from "../../../engine/client/routing/paging.ts";
 import { LockResolver } from "../../../engine/client/locks/resolver.ts";
+import { markAsArchived } from "../../../engine/client/reads/internals.ts";
 import { Snapshot } from "../../../engine/client/reads/snapshot.ts";
 import { checkedTimestamp } from "../../../engine/client/reads/timestamps.ts";
 import { GetResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
@@ -29,6 +30,7 @@ export class ArchivedSnapshot extends Snapshot {
   constructor(archive: VersionArchive, cluster: Cluster, timestamp: Timestamp) {
     super(cluster, new LockResolver(cluster), timestamp, {});
     setConnection(this, cluster);
+    markAsArchived(this);
     this.#archive = archive;
     this.#cluster = cluster;
   }
