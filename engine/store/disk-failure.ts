@@ -4,6 +4,7 @@
  */
 import { abandon } from "../region/destroy.ts";
 import { regionErrorReply } from "../region/errors.ts";
+import { fail } from "../region/propose.ts";
 import { Registry } from "../region/registry.ts";
 import { reply } from "../region/turn.ts";
 import { noWaiters } from "../storage/table/waiters.ts";
@@ -39,6 +40,7 @@ export function failAllRequests(turn: StoreTurn): StoreState {
   const reason = "a disk write failed before the entry was applied";
   for (const replica of turn.replicas.all()) abandon(turn, replica, reason, error);
   abandonWrites(turn, error);
+  for (const { write } of turn.scheduler.rawDeletions) fail(turn, write.caller, error);
   failImports(turn);
   failFeeds(turn);
   const replicas = new Registry(before.replicas);
@@ -55,6 +57,6 @@ export function failAllRequests(turn: StoreTurn): StoreState {
     replicas: replicas.done(),
     timestamps: turn.timestamps,
     locks: turn.locks,
-    scheduler: { ...turn.scheduler, waitQueues: emptyScheduler().waitQueues },
+    scheduler: { ...turn.scheduler, waitQueues: emptyScheduler().waitQueues, rawDeletions: [] },
   };
 }

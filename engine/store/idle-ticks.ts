@@ -60,7 +60,7 @@ function hasRequests(state: StoreState): boolean {
     scheduler.running.size + scheduler.waitQueues.size + scheduler.destroying.size > 0 ||
     readPool.tasks.length + readPool.writes.length > 0 ||
     imports.jobs.length + imports.uploads.length + imports.incoming.length > 0 ||
-    imports.resends.length > 0 ||
+    imports.resends.length + scheduler.rawDeletions.length > 0 ||
     !isIdle(state.deadlock.detector)
   );
 }

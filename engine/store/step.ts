@@ -18,6 +18,7 @@ import { onMessage } from "./messages.ts";
 import { resumeWaiters } from "./read-completions.ts";
 import { onRequest } from "./requests.ts";
 import { submitStaged } from "./scheduler/proposals.ts";
+import { continueRawDeletions } from "./scheduler/raw-deletions.ts";
 import type { StoreState } from "./state.ts";
 import { splitMemoryLocks } from "./locks/memory.ts";
 import { reportLockWaits } from "./deadlock/reporting.ts";
@@ -75,6 +76,7 @@ export function step(
   resumeWaiters(turn);
   runImportJob(turn);
   startQueuedWrites(turn);
+  continueRawDeletions(turn);
   submitStaged(turn);
   const splitOff = startCreatedReplicas(turn);
   runScheduler(turn);

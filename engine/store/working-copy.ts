@@ -100,6 +100,7 @@ export function openTurn(
       ingesting: scheduler.ingesting,
       deleted: scheduler.deleted,
       deleting: scheduler.deleting,
+      rawDeletions: scheduler.rawDeletions,
       fences: scheduler.fences,
     },
     deadlock: state.deadlock,

@@ -45,4 +45,18 @@ export const PROTOCOL_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["protocol-transactions"],
   },
+  {
+    id: "V04",
+    name: "a raw range deletion among transactional entries ends after its first slice",
+    source: "Rutile",
+    tier: 2,
+    edits: [
+      {
+        file: "engine/store/scheduler/raw-deletions.ts",
+        find: "if (next === undefined) return finish(",
+        replace: "if (next === undefined || deletes.length > 0) return finish(",
+      },
+    ],
+    scenarios: ["protocol-transactions"],
+  },
 ];

@@ -71,6 +71,7 @@ export const GROUPS: readonly Group[] = [
   unkept("The scenario `protocol-transactions` makes these calls, but no failing seed is kept.", {
     V02: ["store/other-kind", "only in the log"],
     V03: ["store/other-kind", "looks like a version"],
+    V04: ["store/other-kind", "many slices"],
   }),
   simulated("The test runs seeds of a changed scenario, which a schedule cannot name.", {
     Y50: ["sim/client-bursts", "bursts share their lookups"],

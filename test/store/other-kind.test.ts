@@ -35,8 +35,60 @@ test("a raw range deletion spares a prewrite that is only in the log", () => {
   store.run(500);
   assert.is(said(store.send(commitCall(store.context(), "k", 10n, 20n))), "done");
   assert.match(said(store.send(getCall(store.context(), "k", 30n))), LONG);
-  const { error } = store.send(deleteAll(store)).response as kv.RawDeleteRangeResponse;
-  assert.match(error, "holds transactional data");
+  assert.equal(store.send(deleteAll(store)).response, kv.RawDeleteRangeResponse.make());
+  assert.match(said(store.send(getCall(store.context(), "k", 30n))), LONG);
+});
+
+test("a raw range deletion removes many slices of keys between transactional values", () => {
+  const store = mixedStore();
+  const lookalike = versionKey(encodeKey(Key("order/1")), Timestamp(9n));
+  store.put([lookalike], LONG);
+  for (const prefix of ["a/", "b/", "order/", "z/"]) {
+    const keys = Array.from({ length: 600 }, (_, i) => `${prefix}${i}`);
+    store.put(keys, "raw");
+  }
+  assert.equal(store.send(deleteAll(store)).response, kv.RawDeleteRangeResponse.make());
+  assert.equal(rawKeysOf(store), []);
+  for (const key of ["a/0", "order/1", "order/59"])
+    assert.match(said(store.send(getCall(store.context(), key, 200n))), LONG);
+});
+
+test("a raw range deletion between transactional values finds a put that is only in the log", () => {
+  const store = mixedStore();
+  const node = store.nodes[0]!;
+  node.stalled = true;
+  const request = kv.RawPutRequest.make({ context: store.context(), key: Key("late") });
+  store.ask(node, { method: "RawPut", request });
+  store.run(100);
+  store.ask(node, deleteAll(store));
+  store.run(100);
+  store.unstall(node);
+  store.run(500);
+  assert.equal(rawKeysOf(store), []);
+});
+
+test("a raw range deletion between transactional values ends when its call is cancelled", () => {
+  const store = mixedStore();
+  const node = store.nodes[0]!;
+  node.stalled = true;
+  store.ask(node, prewriteCall(store.context(), "k", "v", 300n));
+  store.run(100);
+  const ticket = store.ask(node, deleteAll(store));
+  store.run(100);
+  node.inbox.push({ type: "cancelled", ticket });
+  store.run(100);
+  store.unstall(node);
+  store.run(500);
+  assert.is(rawKeysOf(store).length, 9);
+});
+
+test("on a slow disk, a raw range deletion between transactional values gets its blocks", () => {
+  const store = mixedStore();
+  store.slowDown(store.nodes[0]!, 4096);
+  const send = () => store.send(deleteAll(store)).response as kv.RawDeleteRangeResponse;
+  let response = send();
+  for (let i = 0; i < 10 && response.regionError !== undefined; i++) response = send();
+  assert.equal([response, rawKeysOf(store)], [kv.RawDeleteRangeResponse.make(), []]);
 });
 
 test("a raw key that looks like a version stays raw, also under UnsafeDestroyRange", () => {

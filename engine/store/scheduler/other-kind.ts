@@ -9,6 +9,7 @@ import { inRange, type Key, keyAfter, keyToBytes } from "../../base/bytes.ts";
 import { crc32 } from "../../base/checksum.ts";
 import { nextIndex, type Ticket } from "../../base/ids.ts";
 import { decodeMemcomparable } from "../../base/memcomparable.ts";
+import { isEmptyRange } from "../../base/range.ts";
 import { isRecordKey } from "../../mvcc/keys.ts";
 import { SHORT_VALUE_BYTES } from "../../mvcc/record/fields.ts";
 import { slice } from "../../raft/log.ts";
@@ -33,8 +34,8 @@ export type Objection = string | RegionError;
 
 const RESERVED_KEY =
   "the key belongs to the stored form of transactional data, which raw calls cannot change: use another key";
-const HAS_TRANSACTIONAL_DATA =
-  "the range holds transactional data, which raw calls cannot delete: narrow the range, or scan its raw keys and delete those";
+/** No client sees this objection: the store deletes the raw keys of the range one by one. */
+export const MIXED_RANGE = "the range holds transactional data";
 const HAS_RAW_DATA =
   "the range holds raw keys, which this call cannot delete: narrow the range, or delete the raw keys first";
 export const CHECKING = "checking the range for keys of the other kind";
@@ -54,7 +55,7 @@ export function objectionToRaw(
   });
   if (read.type !== "value") return undecided(replica);
   if (read.value !== undefined)
-    return read.value.type === "delete_range" ? HAS_TRANSACTIONAL_DATA : RESERVED_KEY;
+    return read.value.type === "delete_range" ? MIXED_RANGE : RESERVED_KEY;
   const meets = (cf: ColumnFamily, key: Key): boolean =>
     doubtful.some((one) => one.cf === cf && covers(one, key));
   return mayBeWriting(turn, replica, "write", meets) ? undecided(replica) : undefined;
@@ -123,7 +124,8 @@ export function refusalOfDeletion(
 }
 
 /** All of TiKV's clients repeat a call after this error, and soon. */
-const undecided = ({ region }: Replica): RegionError => readIndexNotReady(region.id, CHECKING);
+export const undecided = ({ region }: Replica): RegionError =>
+  readIndexNotReady(region.id, CHECKING);
 
 /**
  * The waiter is named after the changes, so the call's repetition finds the blocks that it has
@@ -142,11 +144,11 @@ function readFor<T>(
   return tryRead(turn, "other_kind", crc32(name), read, false, "request", false);
 }
 
-const mayMeetRecords = (command: RawCommand): boolean =>
-  command.type === "delete_range" ||
-  (command.cf === "write"
-    ? decodeMemcomparable(command.key).ok
-    : isRecordKey(command.cf, command.key));
+function mayMeetRecords(command: RawCommand): boolean {
+  if (command.type === "delete_range") return !isEmptyRange(command);
+  const { cf, key } = command;
+  return cf === "write" ? decodeMemcomparable(key).ok : isRecordKey(cf, key);
+}
 
 function meetsRecords(view: KvView, command: RawCommand): boolean {
   const { cf } = command;

@@ -1,4 +1,5 @@
 /** Proposes the writes of a step. Those of one region share log entries. */
+import { assert } from "../../base/assert.ts";
 import { encodeEntry } from "../../region/command.ts";
 import { epochOf } from "../../region/descriptor.ts";
 import { propose } from "../../region/drive.ts";
@@ -10,7 +11,7 @@ import {
   staleCommand,
 } from "../../region/errors.ts";
 import { limitRecord } from "../../region/record-limit.ts";
-import type { PendingCaller, Replica } from "../../region/replica.ts";
+import { type PendingCaller, regionId, type Replica } from "../../region/replica.ts";
 import { reply } from "../../region/turn.ts";
 import { withoutRegion } from "./deleted-ranges.ts";
 import { setRunning, type SchedulerTurn } from "./turn.ts";
@@ -22,7 +23,10 @@ import { isLeader, term } from "../../raft/query.ts";
 import { leaderTimeUs, MAX_LOST_ATTEMPTS, neededFence, withFence } from "./fences.ts";
 import { type RawWriteMethod, writeReply } from "../../raw/request.ts";
 import { rawSeconds, rawTimeMs } from "../timestamps/raw-clock.ts";
-import { objectionToRaw } from "./other-kind.ts";
+import { MIXED_RANGE, objectionToRaw, undecided } from "./other-kind.ts";
+
+/** Each reads a slice in a step. The client of a further one repeats its call. */
+const MAX_RAW_DELETIONS = 64;
 
 export function submitBatches(turn: SchedulerTurn): void {
   const { batches } = turn.staged;
@@ -65,7 +69,7 @@ function answerLocks(turn: SchedulerTurn, callers: readonly PendingCaller[]): vo
   }
 }
 
-function proposeRawWrites(
+export function proposeRawWrites(
   turn: SchedulerTurn,
   region: RegionId,
   writes: readonly RawProposal[],
@@ -86,17 +90,30 @@ function proposeRawWrites(
   if (proposer !== undefined) limitRecord(turn, proposer);
 }
 
-/** If not, this also answers the write. */
-function sparesTransactions(
+/** If not, this also answers the write, or leaves it to `raw-deletions.ts`. */
+export function sparesTransactions(
   turn: SchedulerTurn,
   replica: Replica,
-  { caller, commands }: RawProposal,
+  write: RawProposal,
 ): boolean {
+  const { caller, commands } = write;
   const objection = objectionToRaw(turn, replica, commands);
-  if (typeof objection === "string")
+  if (objection === MIXED_RANGE) deleteKeyByKey(turn, replica, write);
+  else if (typeof objection === "string")
     reply(turn, caller.ticket, writeReply(caller.method as RawWriteMethod, objection));
   else if (objection !== undefined) fail(turn, caller, objection);
   return objection === undefined;
+}
+
+function deleteKeyByKey(turn: SchedulerTurn, replica: Replica, write: RawProposal): void {
+  const [rest, ...others] = write.commands;
+  assert(rest?.type === "delete_range" && others.length === 0, "a range deletion is one command");
+  const { rawDeletions } = turn.scheduler;
+  if (rawDeletions.length >= MAX_RAW_DELETIONS) return fail(turn, write.caller, undecided(replica));
+  const { raft } = replica;
+  const begun = { write, region: regionId(replica), term: term(raft), after: raft.log.last };
+  turn.scheduler.rawDeletions = [...rawDeletions, { ...begun, rest, slices: 0 }];
+  turn.effects.push({ type: "yield" });
 }
 
 /**
@@ -104,7 +121,7 @@ function sparesTransactions(
  * an error. The check comes just before the proposal, because flow control may hold a write for
  * long.
  */
-function passesFence(
+export function passesFence(
   turn: SchedulerTurn,
   { raft, appliedWrites }: Replica,
   { caller, fence }: RawProposal,

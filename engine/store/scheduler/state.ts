@@ -1,5 +1,5 @@
 /** The state of the transaction scheduler. */
-import type { RegionId, StoreId, Ticket, Term } from "../../base/ids.ts";
+import type { LogIndex, RegionId, StoreId, Ticket, Term } from "../../base/ids.ts";
 import * as idMap from "../../base/id-map.ts";
 import * as tree from "../../base/tree.ts";
 import type { Tree } from "../../base/tree.ts";
@@ -12,6 +12,8 @@ import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { TombstoneRuns } from "../../storage/read-budget.ts";
 import type { DestroyRangeCall } from "../../region/destroy-range-messages.ts";
+import type { RawCommand } from "../../raw/command.ts";
+import type { RawProposal } from "../../region/propose.ts";
 import type { PendingCaller } from "../../region/replica.ts";
 import type { DeletedRanges } from "./deleted-ranges.ts";
 import { type Fences, noFences } from "./fences.ts";
@@ -26,7 +28,22 @@ export interface Scheduler {
   readonly deleted: DeletedRanges;
   /** See `deleting.ts`. */
   readonly deleting: readonly PendingDeletion[];
+  /** See `raw-deletions.ts`. */
+  readonly rawDeletions: readonly RawDeletion[];
   readonly fences: Fences;
+}
+
+/** A raw range deletion that goes key by key. */
+export interface RawDeletion {
+  readonly write: RawProposal;
+  readonly region: RegionId;
+  readonly term: Term;
+  /** The part of the range that is not scanned yet. */
+  readonly rest: Extract<RawCommand, { readonly type: "delete_range" }>;
+  /** The next slice is read once this entry is applied. */
+  readonly after: LogIndex;
+  /** How many slices were read. */
+  readonly slices: number;
 }
 
 interface PendingDeletion extends KeyRange {
@@ -42,6 +59,7 @@ export const emptyScheduler = (): Scheduler => ({
   ingesting: [],
   deleted: [],
   deleting: [],
+  rawDeletions: [],
   fences: noFences(),
 });
 

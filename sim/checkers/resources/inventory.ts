@@ -58,6 +58,7 @@ function* storeItems(world: World, machine: StoreMachine, state: StoreState): It
     yield `a pin on tables ${all.map(({ number }) => number).join(", ")}`;
   }
   if (leftOutOf(world).size === 0) yield* unsettledRegions(world, machine, state);
+  if (scheduler.rawDeletions.length > 0) yield "a raw range deletion in progress";
   if (scheduler.waitQueues.size > 0) yield "lock waiters";
   if (deadlock.detector.graph.size > 0) yield "edges in its wait-for graph";
   if (scheduler.destroying.size > 0) yield "an UnsafeDestroyRange in progress";

@@ -3,7 +3,7 @@ import { Key, keyAfter } from "../../../../engine/base/bytes.ts";
 import { Timestamp } from "../../../../engine/base/timestamp.ts";
 import { afterVersions, encodeKey, versionKey } from "../../../../engine/mvcc/keys.ts";
 import { SHORT_VALUE_BYTES } from "../../../../engine/mvcc/record/fields.ts";
-import { Mutation } from "../../../../engine/protocol/gen/kvrpcpb.ts";
+import { KvPair, Mutation } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { ColumnFamily } from "../../../../engine/storage/types.ts";
 import { untilItSucceeds } from "../../leftovers.ts";
 import { bytesOf, joinAll } from "../round.ts";
@@ -23,7 +23,7 @@ export async function rawNeighboursRound(round: TxnRound): Promise<void> {
   const whole = { startKey: encoded, endKey: afterVersions(encoded) };
   const prewrite = { startVersion, primaryLock: key, lockTtl: 3000 };
   const mutations = [Mutation.make({ key, value: LONG })];
-  // The deletion comes first or is refused, also while the prewrite is only in the log.
+  // The deletion spares the prewrite, also while that is only in the log.
   await joinAll<unknown>([
     round.send(key, "KvPrewrite", { ...prewrite, mutations }),
     round.sleep(round.oneOf([0, 0.2, 1])).then(() => round.send(key, "RawDeleteRange", whole)),
@@ -54,6 +54,8 @@ export async function rawNeighboursRound(round: TxnRound): Promise<void> {
     const { kvs } = await round.send(key, "RawScan", { ...whole, limit: 9 });
     round.expect("the raw pairs among the versions", kvs, [{ key: lookalike, value: RAW }]);
     await readAround(round, unused, key);
+    await deleteAround(round, key, whole);
+    await readAround(round, unused, key);
   } finally {
     for (const [near, [cf, stored]] of raw) {
       await untilItSucceeds(round.connection.cluster.ports, () =>
@@ -72,7 +74,28 @@ async function attack(round: TxnRound, key: Key, places: readonly Place[]): Prom
     round.expect(range, (await round.send(key, "RawScan", { ...range, limit: 9 })).kvs, []);
     const method = round.oneOf(["RawPut", "RawDelete", "RawCompareAndSwap"]);
     round.expect({ method, at }, await round.send(key, method, at), REFUSED);
-    round.expect(range, await round.send(key, "RawDeleteRange", range), REFUSED);
+    round.expect(range, await round.send(key, "RawDeleteRange", range), {});
+  }
+}
+
+/** A raw range deletion removes the raw keys on both sides of the long value. */
+async function deleteAround(
+  round: TxnRound,
+  key: Key,
+  range: { readonly startKey: Key; readonly endKey: Key },
+): Promise<void> {
+  const names = ["\0", "a", "b", "c", "\xff".repeat(7)];
+  const pairs = names.map((name) => KvPair.make({ key: Key(range.startKey + name), value: LONG }));
+  try {
+    round.expect(pairs, await round.send(key, "RawBatchPut", { pairs }), {});
+    round.expect(range, await round.send(key, "RawDeleteRange", range), {});
+    const { kvs } = await round.send(key, "RawScan", { ...range, limit: 9 });
+    // A put without an answer may arrive after the deletion.
+    round.expectIfNoLoss("the raw pairs after their deletion", kvs, []);
+  } finally {
+    await untilItSucceeds(round.connection.cluster.ports, () =>
+      round.send(key, "RawBatchDelete", { keys: pairs.map((pair) => pair.key) }),
+    );
   }
 }
 
