@@ -53,7 +53,7 @@ export const defectiveClients: Scenario = {
   name: "defective-clients",
   summary: "stores protect clients that have the defects of those for Rust, Python and Java",
   cluster: { stores: [3, 3, 4], members: [1], replicas: [3] },
-  workload: { ...NO_WORKLOAD, defectiveClients: 3, thinkMs: 60 },
+  workload: { ...NO_WORKLOAD, defectiveClients: 6, thinkMs: 60 },
   network: "calm",
   safetyMs: 5000,
 };

@@ -24,6 +24,7 @@ const DEFECTS: Readonly<Record<Protection, string>> = {
   scansDownFromEmptyKey: "Rust: a reverse scan without an upper end would omit the last region",
   dropsLastRegion: "Java: a scan of a snapshot without an end would omit the last region",
   stopsAtFirstRegion: "Rust: a raw scan without an end would stop after one region",
+  continuesOpenScans: "Python: a raw scan without an end would fail at a border",
   ignoresScanErrors:
     "Python: a raw scan would get a region error, which it takes for an empty region",
   misreadsOpenEnds: "Rust: a raw scan would leave its range, repeat keys or omit regions",

@@ -11,9 +11,13 @@ import type { LogIndex } from "../base/ids.ts";
 import type { KeyRange } from "../base/range.ts";
 import { type Timestamp, ZERO_TIMESTAMP, maxTimestamp } from "../base/timestamp.ts";
 import * as tree from "../base/tree.ts";
+import { isExpired } from "../mvcc/key/rollback.ts";
+import { decodeKey } from "../mvcc/keys.ts";
 import { scanLocks } from "../mvcc/read/locks.ts";
 import { MvccReader } from "../mvcc/read/reader.ts";
 import type { Lock } from "../mvcc/record/lock.ts";
+import { lockInfoOf } from "../mvcc/refusal.ts";
+import type { LockInfo } from "../protocol/gen/kvrpcpb.ts";
 import type { KvView } from "../storage/view.ts";
 import type { Concurrency } from "./concurrency.ts";
 
@@ -51,7 +55,12 @@ export interface ScannedLocks {
   readonly count: number;
   /** Whether every record could be read. */
   readonly isSound: boolean;
+  /** One lock of each asynchronous commit that had expired at `abandonedAt`. */
+  readonly abandoned: readonly LockInfo[];
 }
+
+/** For one scan. The next round finds the others. */
+const MAX_ABANDONED = 64;
 
 /** The minimum of `ts` and the bounds of the first `limit` stored locks in `range`. */
 export function boundInData(
@@ -59,17 +68,26 @@ export function boundInData(
   range: KeyRange,
   ts: Timestamp,
   limit: number,
+  abandonedAt: Timestamp,
 ): ScannedLocks {
   const reader = new MvccReader(view);
+  const abandoned: LockInfo[] = [];
   let bound = ts;
   let count = 0;
+  let next: Key | undefined;
   for (const { key, lock } of scanLocks(reader, range, () => true)) {
     if (changes(lock)) bound = lesser(bound, boundOf(lock));
+    if (lock.secondaries !== undefined && isExpired(lock, abandonedAt)) {
+      const isKnown = abandoned.some(({ lockVersion }) => lockVersion === lock.startTs);
+      const user = isKnown || abandoned.length >= MAX_ABANDONED ? undefined : decodeKey(key);
+      if (user !== undefined) abandoned.push(lockInfoOf(lock, user));
+    }
     count += 1;
     if (count < limit) continue;
-    return { bound, next: keyAfter(key), count, isSound: reader.damage === undefined };
+    next = keyAfter(key);
+    break;
   }
-  return { bound, next: undefined, count, isSound: reader.damage === undefined };
+  return { bound, next, count, isSound: reader.damage === undefined, abandoned };
 }
 
 /**

@@ -24,6 +24,8 @@ export class Draft {
   blockedBy: LockInfo | undefined;
   /** See `Evaluation.protection`. */
   protection: keyof Traits | undefined;
+  /** See `Evaluation.unfinished`. */
+  unfinished: LockInfo | undefined;
   /** For shared locks that have lost holders: those that remain, and the index of the operation. */
   private shrunk:
     Map<Key, { readonly remaining: readonly Lock[]; readonly at: number }> | undefined;

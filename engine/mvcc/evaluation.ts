@@ -33,6 +33,8 @@ export interface Evaluation<Response> {
   readonly damage: RecordDamage | undefined;
   /** The trait of the client that has made the result differ from that for other clients. */
   readonly protection?: keyof Traits;
+  /** A lock that the client takes for expired, and whose outcome depends on other keys. */
+  readonly unfinished?: LockInfo;
 }
 
 export interface ReleasedLock {
@@ -78,8 +80,9 @@ export function evaluate<Response>(
   const evaluation = outcome.ok
     ? drafted(draft, outcome.value)
     : refusedEvaluation(refuse, outcome.refusal);
-  const { protection } = draft;
-  return protection === undefined ? evaluation : { ...evaluation, protection };
+  const { protection, unfinished } = draft;
+  if (protection === undefined && unfinished === undefined) return evaluation;
+  return { ...evaluation, ...(protection && { protection }), ...(unfinished && { unfinished }) };
 }
 
 function drafted<Response>(draft: Draft, response: Response): Evaluation<Response> {

@@ -43,10 +43,15 @@ export interface Traits {
    */
   readonly misreadsOpenEnds: boolean;
   /**
-   * Its raw scan without an end is known to ask only one region. A reply with the keys of all
-   * regions would make a corrected client repeat them, so only released clients have this trait.
+   * Its raw scan without an end is known to ask only one region, so it gets the keys of all. A
+   * correct client with its headers then asks the next region, which must refuse.
    */
   readonly stopsAtFirstRegion: boolean;
+  /**
+   * Its raw scan without an end is known to ask every region. So that scan is answered region by
+   * region, although other clients with these headers stop after the first.
+   */
+  readonly continuesOpenScans: boolean;
 }
 
 /** Behaviours that no server must allow for, but `rutile chaos` must. */
@@ -101,6 +106,7 @@ export const NO_TRAITS: Traits = {
   ignoresScanErrors: false,
   misreadsOpenEnds: false,
   stopsAtFirstRegion: false,
+  continuesOpenScans: false,
 };
 
 /** What all releases of the Rust client have in common. */
@@ -116,6 +122,14 @@ const RUST: Traits = {
 };
 const RUST_BEFORE_0_4: Traits = { ...RUST, cleansUpUnchecked: true };
 const RUST_SINCE_0_4: Traits = { ...RUST, stallsAtMissingPrimary: true, misreadsOpenEnds: true };
+/**
+ * The loop of its raw scan changed between the releases, and the headers do not show which it is.
+ */
+const RUST_OF_EITHER_LOOP: Traits = {
+  ...RUST_BEFORE_0_4,
+  ignoresScanErrors: true,
+  misreadsOpenEnds: true,
+};
 
 const NO_HABITS: Habits = {
   warmsUp: false,
@@ -150,13 +164,15 @@ const CLIENTS: readonly Row[] = [
     traits: RUST_SINCE_0_4,
     habits: HABITS_SINCE_0_4,
   },
-  // Also Python 0.0.4, which contains it.
+  // Also Python, which contains it, and the revisions from August 2024 to January 2026.
   {
     name: "rust-0.3",
-    agent: /\btonic\//,
-    traits: { ...RUST_BEFORE_0_4, ignoresScanErrors: true },
+    agent: /\btonic\/0\.(\d|10)\./,
+    traits: { ...RUST_OF_EITHER_LOOP, continuesOpenScans: true },
     habits: HABITS_SINCE_0_3,
   },
+  // Its forks, such as `surrealdb-tikv-client` 0.5.0.
+  { name: "rust-0.3", agent: /\btonic\//, traits: RUST_OF_EITHER_LOOP, habits: HABITS_SINCE_0_4 },
   { name: "go", agent: /\bgrpc-go\//, ...PLAIN },
   {
     name: "java",

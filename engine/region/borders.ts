@@ -44,3 +44,14 @@ function encodedBelow(key: Key): Key {
   const lower = prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) - 1);
   return encodeMemcomparable(lower.padEnd(length + GROUP_BYTES, "\xff") as Key);
 }
+
+/** A top border is the encoding of a multiple of this many bytes 0xff. Programs use up to 32. */
+export const TOP_BORDER_BYTES = 40;
+
+/** Whether a store has made this border to end the last region (`service/scans/top-region.ts`). */
+export function isTopBorder(border: Key): boolean {
+  const decoded = border.startsWith("\xff") ? decodeMemcomparable(border) : undefined;
+  if (decoded?.ok !== true) return false;
+  const { key } = decoded;
+  return key.length % TOP_BORDER_BYTES === 0 && key === "\xff".repeat(key.length);
+}

@@ -16,7 +16,7 @@ import type { TreeEffect, TreeInput } from "../storage/lsm/types.ts";
 import type { StorageConfig } from "../storage/types.ts";
 import type { FeatureLevel, PeerLevels } from "../base/features.ts";
 import type { StreamEffect, StreamInput } from "../protocol/stream.ts";
-import type { RawCoprocessorRequest } from "../protocol/gen/kvrpcpb.ts";
+import type { LockInfo, RawCoprocessorRequest } from "../protocol/gen/kvrpcpb.ts";
 
 export type { StoreMessage } from "../region/types.ts";
 
@@ -81,6 +81,8 @@ export type StoreEffect =
       readonly ticket: Ticket;
       readonly request: RawCoprocessorRequest;
     }
+  /** Resolve this lock as a client would (`client/locks/commit-finisher.ts`). It has no answer. */
+  | { readonly type: "finish_commit"; readonly lock: LockInfo }
   /** Work is suspended: handle pending I/O, then input `resume`. */
   | { readonly type: "yield" };
 

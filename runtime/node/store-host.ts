@@ -62,6 +62,8 @@ export interface StoreHostOptions
   /** The pieces of tables that are on their way to other stores. */
   readonly inTransit?: () => readonly engine.PieceMessage[];
   readonly runPlugin?: (effect: EffectOf<"run_plugin">) => void;
+  /** An embedded database needs none: all its clients finish the commits that they meet. */
+  readonly finishCommit?: (lock: EffectOf<"finish_commit">["lock"]) => Promise<void>;
   /** Sees each request that has been admitted. */
   readonly requested?: (call: TikvCall) => void;
   readonly cancelled?: (ticket: Ticket) => void;
@@ -267,6 +269,9 @@ export class StoreHost {
         return;
       case "run_plugin":
         options.runPlugin?.(effect);
+        return;
+      case "finish_commit":
+        options.finishCommit?.(effect.lock).catch(this.#fail);
         return;
       case "yield":
         this.driver.defer({ type: "resume" });

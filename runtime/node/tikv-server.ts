@@ -43,6 +43,7 @@ import { KeySampler } from "../status/key-sampler.ts";
 import { statusRoutes } from "../status/store-status.ts";
 import { StoreMessages } from "../peers/store-messages.ts";
 import { createStoreDirectory } from "../peers/store-directory.ts";
+import { createFinisher, type Finisher } from "./commit-finisher.ts";
 import type { NodeTls } from "../network/tls.ts";
 import { healthFeedback } from "../../engine/store/load/health.ts";
 import { platformPorts } from "../coprocessor/ports.ts";
@@ -163,6 +164,7 @@ class Store {
   readonly #plugins: PluginPool;
   readonly #br: BrService;
   readonly #placement: PlacementClient;
+  readonly #finisher: Finisher;
   readonly #health: Health;
   readonly #forwarder: Forwarder;
   #stopHealthChecks: (() => void) | undefined;
@@ -193,6 +195,7 @@ class Store {
       inTransit: () => [...this.#inTransit],
       send: (effect) => this.#send(effect),
       runPlugin: ({ ticket, request }) => this.#plugins.submit(ticket, request),
+      finishCommit: (lock) => this.#finisher.finish(lock),
       cancelled: (ticket) => this.#plugins.dequeue(ticket),
       streamed: (effect) => this.#br.perform(effect),
     });
@@ -202,6 +205,7 @@ class Store {
     this.#br = new BrService(settings.file, driver, requests, streams, logger);
     this.#health = createHealth([TIKV_SERVICE.name]);
     this.#placement = createPlacementClient(settings.pdEndpoints, logger, settings.tls);
+    this.#finisher = createFinisher(settings.pdEndpoints, settings.tls, logger);
     const cluster = (): bigint => engine.identity(this.#driver.state)?.cluster ?? 0n;
     const stores = storeAddresses(this.#placement, cluster);
     this.#forwarder = createForwarder(FORWARD_HEADER, settings.tls, stores);
@@ -260,6 +264,7 @@ class Store {
     this.#health.set(false);
     await this.grpc.close(DRAIN_MS);
     this.#forwarder.close();
+    this.#finisher.close();
     this.#pieces.close();
     await this.#host.stop();
     this.#plugins.close();

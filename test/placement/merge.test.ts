@@ -9,6 +9,8 @@ import { DEFAULT_RULE } from "../../engine/placement/policy/rules.ts";
 import type { Settings } from "../../engine/placement/policy/settings.ts";
 import { Peer, PeerRole, Region, Store } from "../../engine/protocol/gen/metapb.ts";
 import * as pdpb from "../../engine/protocol/gen/pdpb.ts";
+import { TOP_BORDER_BYTES } from "../../engine/region/borders.ts";
+import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("placement: merge checker");
@@ -178,6 +180,13 @@ test("a border stays if a rule ends there, or if it encloses a raw border", () =
   const raw = new Fixture([100, 5, 200], {}, BORDERS.with(2, "session/x" as Key));
   assert.match(raw.merge(20, 10), "cannot decode");
   assert.is(raw.run(4500), "20+30 30+20");
+});
+
+test("the border that ends the last region stays, so that no scan has to split it again", () => {
+  const border = encodeMemcomparable("\xff".repeat(TOP_BORDER_BYTES) as Key);
+  const pd = new Fixture([100, 200, 5], {}, BORDERS.with(2, border));
+  assert.is(pd.run(4500), "");
+  assert.is(new Fixture([100, 200, 5]).run(4500), "20+30 30+20");
 });
 
 test("an administrator merges adjacent regions of any size; the source moves first", () => {

@@ -7,6 +7,7 @@ const test = suite("clients");
 const AGENTS: readonly { agent: string; encoding?: string; name: ClientName }[] = [
   { agent: "grpc-rust/0.8.0 grpc-c/14.0.0 (linux; chttp2)", encoding: "gzip", name: "rust-0.1" },
   { agent: "tonic/0.10.2", name: "rust-0.3" },
+  { agent: "tonic/0.14.2", name: "rust-0.3" },
   { agent: "tonic/0.10.2", encoding: "gzip,identity", name: "rust-0.4" },
   { agent: "tonic/0.12.3", encoding: "gzip,identity", name: "rust-0.4" },
   { agent: "grpc-go/1.54.0", encoding: "gzip", name: "go" },

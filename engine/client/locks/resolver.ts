@@ -29,7 +29,7 @@ import { sendAll } from "../routing/batches.ts";
 /** Size of the status cache: a transaction with many locks is asked about once. */
 const REMEMBERED = 2048;
 /** From this many keys on, all of a transaction's locks in a region are resolved at once. */
-const LARGE = 16n;
+export const LARGE = 16n;
 
 /** The status of a transaction. */
 type TxnStatus =
@@ -274,8 +274,9 @@ export class LockResolver {
     }
     const missing = found < secondaries.length;
     const status: Ended = missing ? { type: "rolled_back" } : { type: "committed", commitTs };
-    // Resolve the primary first, so that other readers need not check the secondaries again.
-    await this.#settle(backoff, primary, [primary.primaryLock], status);
+    // The owner may roll back meanwhile, so the primary decides before any other key. Only a
+    // request that names it fails if its lock is gone.
+    await this.#settle(backoff, { ...primary, txnSize: 0n }, [primary.primaryLock], status);
     return status;
   }
 

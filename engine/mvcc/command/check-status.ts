@@ -63,9 +63,21 @@ export const checkStatus = (
         ? ofLock(work, request, lock, traits)
         : ofMissing(work, request, lock, traits);
     if (!status.ok) return status;
-    const response = responseOf(status.value);
+    const isUnwritten = traits.takesExpiryForRollback && request.resolvingPessimisticLock;
+    const response = responseOf(isUnwritten ? withoutVerdict(status.value) : status.value);
     return done(traits.commitsMissingSecondaries ? forCleanup(work, request, response) : response);
   });
+
+/**
+ * A pessimistic lock may name a former primary key. So a rollback record that was written for the
+ * trait `takesExpiryForRollback` must not make a correct client undo the transaction's prewrites.
+ * The defective client reads no action, and takes these for a rollback as before.
+ */
+function withoutVerdict(status: Status): Status {
+  if (status.type === "ttl_expired") return { type: "pessimistic_rolled_back" };
+  const isRolledBack = status.type === "lock_not_exist" || status.type === "rolled_back";
+  return isRolledBack ? { type: "lock_not_exist_do_nothing" } : status;
+}
 
 /** The status of a transaction without a lock on the key. `other` is another transaction's lock. */
 function ofMissing(
@@ -136,6 +148,10 @@ function ofLock(
   }
   if (lock.secondaries !== undefined && !request.forceSyncCommit) {
     // Under async commit all keys decide together: the client must call `CheckSecondaryLocks`.
+    // Some never do. One that asks at the greatest timestamp is about to, whatever the lock's age.
+    const currentTs = Timestamp(request.currentTs);
+    if (currentTs !== MAX_TIMESTAMP && isExpired(lock, currentTs))
+      work.draft.unfinished = lockInfoOf(lock, primaryKey);
     return done({ type: "uncommitted", lock, pushed: false });
   }
   const over = isPessimistic

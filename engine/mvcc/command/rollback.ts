@@ -14,15 +14,16 @@ import {
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { KvView } from "../../storage/view.ts";
 import { type Evaluation, type Work, evaluate } from "../evaluation.ts";
-import { rollbackKey } from "../key/rollback.ts";
+import { isExpired, rollbackKey } from "../key/rollback.ts";
 import { encodeKey } from "../keys.ts";
 import { done, refused } from "../outcome.ts";
+import type { Lock } from "../record/lock.ts";
 import { lockInfoOf } from "../refusal.ts";
 import { checkTimestamps } from "./request.ts";
 import { REFUSE } from "./refuse.ts";
 
-const UNDECIDED =
-  "this client cannot resolve a lock whose transaction may have committed: read the key with a client for Go or with rutile/client, or wait for garbage collection";
+export const UNDECIDED =
+  "the lock's transaction may still commit, and a store finishes it once it has expired: repeat the call";
 
 export const keysOfRollback = (request: BatchRollbackRequest): readonly Key[] =>
   request.keys.map(encodeKey);
@@ -88,8 +89,12 @@ export const cleanup = (
     const bad = checkTimestamps({ start_version: startVersion });
     if (bad !== undefined) return refused(bad);
     const startTs = Timestamp(startVersion);
-    if (traits.cleansUpUnchecked && mayHaveCommitted(work, key, startTs)) {
+    const lock = work.reader.lockFor(encodeKey(key), startTs);
+    // A caller that names its time is shown a live lock as usual.
+    const isDue = lock !== undefined && (currentTs === 0n || isExpired(lock, Timestamp(currentTs)));
+    if (traits.cleansUpUnchecked && isDue && mayHaveCommitted(lock, key, startTs)) {
       work.draft.protection = "cleansUpUnchecked";
+      work.draft.unfinished = lockInfoOf(lock, key);
       return refused({ type: "invalid_request", detail: UNDECIDED });
     }
     const outcome = rollbackKey(work, key, startTs, Timestamp(currentTs), true);
@@ -99,8 +104,7 @@ export const cleanup = (
   });
 
 /** True if the key is prewritten, and other keys can commit the transaction without it. */
-function mayHaveCommitted({ reader }: Work, user: Key, startTs: Timestamp): boolean {
-  const lock = reader.lockFor(encodeKey(user), startTs);
-  if (lock?.startTs !== startTs || lock.type === "pessimistic") return false;
+function mayHaveCommitted(lock: Lock, user: Key, startTs: Timestamp): boolean {
+  if (lock.startTs !== startTs || lock.type === "pessimistic") return false;
   return lock.secondaries !== undefined || lock.primary !== user;
 }

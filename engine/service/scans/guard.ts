@@ -7,9 +7,11 @@
  *
  * The invariants:
  *
- * 1. A reply has the keys of other regions only if the client will not ask those regions: the reply
- *    reaches the limit, the client's old route covers them, or it is known to stop.
- * 2. A client that ignores region errors gets none. Its scan ends with a gRPC status instead.
+ * 1. No client gets a key twice. A reply has the keys of other regions only if it reaches the
+ * limit,
+ *    the client's old route covers them, or the request that would fetch them again is refused.
+ * 2. A client that ignores region errors gets one only beside all the keys that it has asked for.
+ *    Otherwise its scan ends with a gRPC status.
  * 3. A client that misreads the last region gets no reply from it on which that would matter. The
  *    store splits an empty region off instead, and the client repeats its request.
  *
@@ -34,7 +36,7 @@ import type { AdmittedWaiter } from "../admission/entry.ts";
 import type { AdmissionQueue } from "../admission/queue.ts";
 import type { Timers } from "../ports.ts";
 import { scanAcrossRegions } from "./across-regions.ts";
-import { isCurrent, Routes } from "./routes.ts";
+import { isCurrent, Routes, startOf } from "./routes.ts";
 import { borderAbove, type SplitPorts, TopRegion } from "./top-region.ts";
 
 export interface ScanPorts extends SplitPorts {
@@ -53,6 +55,9 @@ interface Scan<Request> {
 
 /** Stands for the top, as the exclusive upper end of a reverse scan. */
 const ABOVE_ALL_KEYS = "\xff".repeat(16 << 10) as Key;
+
+/** The greatest limit of a raw scan that the Rust client accepts. */
+const RUST_MAX_LIMIT = 10_240;
 
 const NEW_ROUTE = "get a key of the range or connect again, which renews the client's route";
 const GIVE_END = "give the range an end, and scan forwards";
@@ -78,8 +83,11 @@ export class ScanGuard {
     const { method, request } = call;
     // Any call may be the last that uses a route while it is current.
     if (traits.ignoresScanErrors && "context" in request) this.#endOf(request.context);
-    if (method === "RawScan" && traits.ignoresScanErrors)
+    // The loop that ignores errors cannot scan in reverse.
+    if (method === "RawScan" && traits.ignoresScanErrors && !request.reverse)
       this.#withoutRegionErrors({ method, request, queue, waiter, traits });
+    else if (method === "RawScan" && traits.stopsAtFirstRegion && this.#mayContinue(request))
+      this.#withoutRepeats({ method, request, queue, waiter, traits });
     else if (method === "RawScan" && traits.misreadsOpenEnds)
       this.#withOpenEnds({ method, request, queue, waiter, traits });
     else if (method === "KvScan" && traits.dropsLastRegion)
@@ -92,19 +100,52 @@ export class ScanGuard {
 
   /** Answers for the range that the client's route had, from whichever replicas now have it. */
   #withoutRegionErrors(scan: Scan<RawScanRequest>): void {
-    const { request } = scan;
+    const { request, traits } = scan;
     const routeEnd = this.#endOf(request.context);
     if (!isCurrent(this.#ports.state(), request.context)) this.#note("ignoresScanErrors");
+    const isOpen = request.endKey === EMPTY_KEY;
     const isCut =
-      routeEnd !== undefined &&
-      routeEnd !== EMPTY_KEY &&
-      !request.reverse &&
-      (request.endKey === EMPTY_KEY || routeEnd < request.endKey);
+      routeEnd !== undefined && routeEnd !== EMPTY_KEY && (isOpen || routeEnd < request.endKey);
     const covered = isCut ? { ...request, endKey: routeEnd } : request;
     this.#across(scan, covered, "ignoresScanErrors", NEW_ROUTE, (kvs) => {
-      if (routeEnd !== undefined || kvs.length === 0 || kvs.length >= request.limit)
-        answer(scan, kvs);
-      else fail(scan, "the client's route is outdated", NEW_ROUTE);
+      if (kvs.length >= request.limit) answer(scan, kvs);
+      else if (routeEnd === undefined && kvs.length > 0)
+        fail(scan, "the client's route is outdated", NEW_ROUTE);
+      else if (!isOpen && (routeEnd ?? EMPTY_KEY) === EMPTY_KEY) this.#forEitherLoop(scan, kvs);
+      else if (isOpen && isCut && !traits.continuesOpenScans) this.#upwards(scan, kvs, routeEnd);
+      else answer(scan, kvs);
+    });
+  }
+
+  /**
+   * Answers from a route that may have no end, with both the keys and a region error. One loop
+   * ignores the error, and is done. The other would start again at the first key: it drops the
+   * keys, and renews its route. The reply does not wait for the split, which needs PD.
+   */
+  #forEitherLoop({ request, waiter }: Scan<RawScanRequest>, kvs: readonly KvPair[]): void {
+    const { context, startKey, endKey } = request;
+    const border = borderAbove([startKey, endKey]);
+    if (border !== undefined && startOf(this.#ports.state(), context) !== undefined)
+      this.#top.split(context, border, () => undefined);
+    waiter.answered(RawScanResponse.make({ kvs, regionError: staleCommand() }));
+  }
+
+  /** Whether a correct client would send this request next, after a reply of `#upwards`. */
+  #mayContinue({ context, startKey, endKey, reverse, limit }: RawScanRequest): boolean {
+    if (reverse || endKey !== EMPTY_KEY || startKey === EMPTY_KEY) return false;
+    return limit < RUST_MAX_LIMIT && startKey === startOf(this.#ports.state(), context);
+  }
+
+  /**
+   * Refuses the request if the client may have its keys already. It then has all keys of the range,
+   * and has subtracted their number from a limit of at most `RUST_MAX_LIMIT`.
+   */
+  #withoutRepeats(scan: Scan<RawScanRequest>): void {
+    const limit = RUST_MAX_LIMIT - scan.request.limit + 1;
+    const count = { ...scan.request, limit, keyOnly: true };
+    this.#across(scan, count, "stopsAtFirstRegion", GIVE_END, ({ length }) => {
+      if (length === 0 || length >= limit) this.#withOpenEnds(scan);
+      else fail(scan, "the range starts at a region's border, and might repeat keys", GIVE_END);
     });
   }
 
@@ -135,17 +176,25 @@ export class ScanGuard {
     this.#across(scan, rest, "misreadsOpenEnds", GIVE_END, (kvs) => {
       if (kvs.length === 0) return answer(scan, first);
       this.#note(traits.stopsAtFirstRegion ? "stopsAtFirstRegion" : "misreadsOpenEnds");
-      if (traits.stopsAtFirstRegion || kvs.length >= rest.limit) answer(scan, [...first, ...kvs]);
+      const stops = traits.stopsAtFirstRegion && request.limit <= RUST_MAX_LIMIT;
+      if (stops || kvs.length >= rest.limit) answer(scan, [...first, ...kvs]);
       else fail(scan, SEVERAL_REGIONS, GIVE_END);
     });
   }
 
-  /** The client asks the lowest region first, and goes on upwards if the range has an upper end. */
+  /**
+   * The defective client asks the lowest region first, and goes on upwards if the range has an
+   * upper end. A correct one begins in the last region, and goes on below it.
+   */
   #downwards(scan: Scan<RawScanRequest>, routeEnd: Key): void {
     const { request, traits } = scan;
     const isOpen = isFromEmptyKey(request);
-    const stops = isOpen && (traits.stopsAtFirstRegion || routeEnd === EMPTY_KEY);
-    const whole = isOpen ? { ...request, startKey: ABOVE_ALL_KEYS } : request;
+    const routeStart = startOf(this.#ports.state(), request.context);
+    if (routeStart === undefined) return repeat(scan);
+    const isLast = isOpen && routeEnd === EMPTY_KEY;
+    const stops = isLast || (isOpen && traits.stopsAtFirstRegion);
+    const endKey = isLast && request.endKey < routeStart ? routeStart : request.endKey;
+    const whole = isOpen ? { ...request, startKey: ABOVE_ALL_KEYS, endKey } : request;
     this.#note("misreadsOpenEnds");
     this.#across(scan, whole, "misreadsOpenEnds", GIVE_END, (kvs) => {
       if (stops || kvs.length >= request.limit) answer(scan, kvs);

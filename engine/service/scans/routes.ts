@@ -7,6 +7,7 @@ import * as idMap from "../../base/id-map.ts";
 import type { Context } from "../../protocol/gen/kvrpcpb.ts";
 import { isLeader } from "../../raft/query.ts";
 import { wireKey } from "../../raw/keys.ts";
+import { isTopBorder } from "../../region/borders.ts";
 import { epochOf, isInitialized } from "../../region/descriptor.ts";
 import type { Replica, StoreState } from "../../store/index.ts";
 import { STAND_IN_ID } from "../safe-lookups/stand-in.ts";
@@ -24,7 +25,7 @@ export class Routes {
     const name = `${context?.regionId}/${context?.regionEpoch?.version}`;
     const known = this.#ends.get(name);
     if (known !== undefined || state === undefined) return known;
-    const replica = replicaNamedBy(state, context);
+    const replica = replicaNamedBy(state, context) ?? topRegionAfter(state, context);
     if (replica === undefined) return undefined;
     if (this.#ends.size >= MAX_ROUTES) this.#ends.delete(this.#ends.keys().next().value!);
     const end = wireKey(state.config.region.raw, replica.region.endKey);
@@ -37,6 +38,27 @@ export class Routes {
 export function isCurrent(state: StoreState | undefined, context: Context | undefined): boolean {
   const replica = state && replicaNamedBy(state, context);
   return replica !== undefined && isLeader(replica.raft);
+}
+
+/** Where the route's region starts; undefined unless the route has the region's current range. */
+export function startOf(
+  state: StoreState | undefined,
+  context: Context | undefined,
+): Key | undefined {
+  const replica = state && replicaNamedBy(state, context);
+  return replica && wireKey(state.config.region.raw, replica.region.startKey);
+}
+
+/**
+ * The top region, if the route is from just before its split. It keeps the id and the end of that
+ * route, so the split costs no client its scans, even after the store has restarted.
+ */
+function topRegionAfter(state: StoreState, context: Context | undefined): Replica | undefined {
+  const replica = idMap.get(state.replicas.byId, context?.regionId ?? 0);
+  if (replica === undefined || !isTopBorder(replica.region.startKey)) return undefined;
+  return epochOf(replica.region).version - 1 === context?.regionEpoch?.version
+    ? replica
+    : undefined;
 }
 
 function replicaNamedBy(state: StoreState, context: Context | undefined): Replica | undefined {

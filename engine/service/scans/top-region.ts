@@ -13,11 +13,10 @@ import {
 import { RequestHeader, SplitRegionsRequest } from "../../protocol/gen/pdpb.ts";
 import type { PdCall } from "../../protocol/services.ts";
 import { epochNotMatch, type RegionError, staleCommand } from "../../region/errors.ts";
+import { TOP_BORDER_BYTES } from "../../region/borders.ts";
 import type { StoreState } from "../../store/index.ts";
 import type { Server } from "../ports.ts";
 
-/** A border is a multiple of this many bytes 0xff. Programs end their ranges with up to 32. */
-const BORDER_BYTES = 40;
 const MAX_BORDER_BYTES = 1000;
 
 export interface SplitPorts {
@@ -29,10 +28,10 @@ export interface SplitPorts {
 
 /** A key above all of `keys`, unless it would be too long. */
 export function borderAbove(keys: readonly Key[]): Key | undefined {
-  let border = "\xff".repeat(BORDER_BYTES);
+  let border = "\xff".repeat(TOP_BORDER_BYTES);
   while (keys.some((key) => key >= border)) {
     if (border.length >= MAX_BORDER_BYTES) return undefined;
-    border += "\xff".repeat(BORDER_BYTES);
+    border += "\xff".repeat(TOP_BORDER_BYTES);
   }
   return border as Key;
 }

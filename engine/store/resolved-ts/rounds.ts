@@ -5,7 +5,12 @@
  * The result is sent to its followers.
  */
 import type { StoreId } from "../../base/ids.ts";
-import { composeTimestamp, type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
+import {
+  composeTimestamp,
+  physicalOf,
+  type Timestamp,
+  ZERO_TIMESTAMP,
+} from "../../base/timestamp.ts";
 import { ReportMinResolvedTsRequest, type TsoResponse } from "../../protocol/gen/pdpb.ts";
 import { committed, isLeader } from "../../raft/query.ts";
 import { epochOf, storeIdOf } from "../../region/descriptor.ts";
@@ -38,6 +43,11 @@ import { assert } from "../../base/assert.ts";
 /** The lock entries scanned per step, and the cost of starting a region in the same unit. */
 const LOCKS_AT_ONCE = 2048;
 const REGION_COST = 8;
+/**
+ * An asynchronous commit that no client has asked about is finished this long after its expiry. Its
+ * owner may only be waiting for an election, and nobody waits for its keys.
+ */
+export const ABANDONED_MS = 10_000;
 /** A store without rounds still receives timestamps. It forgets removed replicas this often. */
 export const PRUNE_MS = 5000;
 
@@ -139,6 +149,7 @@ export function continueScans(turn: ResolverTurn): void {
   const found: SafeTimestamp[] = [];
   const unchanged: Replica[] = [];
   const waiting: LockScan[] = [];
+  const abandonedAt = composeTimestamp(Math.max(0, physicalOf(turn.resolver.ts) - ABANDONED_MS), 0);
   let budget = LOCKS_AT_ONCE;
   let done = 0;
   let under: LockScan | undefined;
@@ -157,12 +168,13 @@ export function continueScans(turn: ResolverTurn): void {
     const work = new ReadBudget(budget * ENTRY_WORK, "lock");
     const stack = turn.data.current();
     const read = tryRead(turn, "lock_scan", 0, (view) =>
-      boundInData(stackView(stack, view, work), range, scan.bound, budget),
+      boundInData(stackView(stack, view, work), range, scan.bound, budget, abandonedAt),
     );
     if (read.type === "pending") under = scan;
     budget -= Math.ceil(work.used / ENTRY_WORK) + REGION_COST;
     if (read.type !== "value" || !read.value.isSound) continue;
     const progress = read.value;
+    for (const lock of progress.abandoned) turn.effects.push({ type: "finish_commit", lock });
     const next = progress.next ?? work.stoppedAt;
     if (next !== undefined) under = { ...scan, bound: progress.bound, from: next };
     else if (

@@ -17,7 +17,7 @@ import {
   maxTsOf,
 } from "../../mvcc/calls.ts";
 import type { Evaluation } from "../../mvcc/evaluation.ts";
-import { protectionLog } from "../../protocol/protections.ts";
+import { protectClient } from "./protections.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import { isLeader } from "../../raft/query.ts";
 import {
@@ -267,7 +267,8 @@ function evaluateChunk(
     evaluateWrite(view, running.call, chunk, { bounds, maxTs, isAwaited }),
   );
   if (evaluation === undefined) return;
-  if (evaluation.protection !== undefined) turn.effects.push(protectionLog(evaluation.protection));
+  const undecided = protectClient(turn, running.region, evaluation);
+  if (undecided !== undefined) return endWith(turn, running, undecided);
   turn.scheduler.deleted = afterWrite(turn.scheduler.deleted, running.region, chunk.keys);
   const { memoryLocks } = evaluation;
   const resolutionTs = resolutionTimestampOf(running.call, evaluation);

@@ -192,6 +192,9 @@ function perform(world: World, machine: StoreMachine, effects: readonly StoreEff
         return answer(world, machine, effect.ticket, { type: "reply", reply: effect.reply });
       case "ask_placement":
         return askPlacement(world, machine, effect.ticket, effect.call);
+      case "finish_commit":
+        // The workload `defective-clients` runs the finisher, as a client.
+        return;
       case "yield":
         return giveStore(world, machine, { type: "resume" });
       default:

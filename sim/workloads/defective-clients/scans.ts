@@ -12,8 +12,8 @@ import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { chance, pick, type Random } from "../../base/random.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
 import { backoffOf, callOf, commit, expect, type Fields, send, withTikv } from "../calls.ts";
-import { TIMEOUT } from "../library.ts";
-import { CHECK, JAVA, LATER_RUST, PYTHON, RUST, type Stage } from "./clients.ts";
+import { failureOf, TIMEOUT } from "../library.ts";
+import { ALL_TRAITS, CHECK, FORK, JAVA, LATER_RUST, PYTHON, RUST, type Stage } from "./clients.ts";
 
 /** Each is a raw key. With `/t` appended it is the key of a transaction. */
 export const KEYS: readonly Key[] = Array.from({ length: 10 }, (_, digit) => `z${digit}` as Key);
@@ -81,9 +81,19 @@ export class Scans {
     this.#expect("Python", query, found, KEYS);
   }
 
+  rust(random: Random): Promise<void> {
+    return this.#rustLoop(queryOf(random), pick(random, [RUST, RUST, LATER_RUST]));
+  }
+
+  /** Rust's loop without compression. With Python's headers, a scan without an end is not right. */
+  fork(random: Random): Promise<void> {
+    const query = queryOf(random);
+    const isOpen = query.end === EMPTY_KEY && !query.reverse;
+    return this.#rustLoop(query, pick(random, [FORK, isOpen ? FORK : PYTHON]));
+  }
+
   /** It asks the regions from the lowest, also in reverse. */
-  async rust(random: Random): Promise<void> {
-    const [query, traits] = [queryOf(random), pick(random, [RUST, RUST, LATER_RUST])];
+  async #rustLoop(query: Query, traits: Traits): Promise<void> {
     const { end, limit, reverse } = query;
     const found: Key[] = [];
     for (
@@ -138,6 +148,48 @@ export class Scans {
       found.push(...keys);
     }
     this.#expect("Java", query, found, TRANSACTIONAL);
+  }
+
+  /** The same scan with the headers of each defective client. */
+  async correct(random: Random): Promise<void> {
+    // A whole range from the lowest key has the most borders, where the protections act.
+    const whole = { start: KEYS[0]!, end: EMPTY_KEY, limit: 12, reverse: chance(random, 500_000) };
+    const query = pick(random, [queryOf(random), whole]);
+    const isRaw = chance(random, 750_000);
+    // As in TiKV, the empty key means the top only for clients that are known to mean it.
+    const isFromTop = query.reverse && query.end === EMPTY_KEY;
+    const scans = ALL_TRAITS.filter((traits) => !isFromTop || traits.scansDownFromEmptyKey).map(
+      (traits) => failureOf(this.#correctLoop(query, traits, isRaw)),
+    );
+    await Promise.all(scans);
+  }
+
+  /** A loop without a defect, as client-go's. */
+  async #correctLoop(query: Query, traits: Traits, isRaw: boolean): Promise<void> {
+    const { limit, reverse } = query;
+    const version = isRaw ? 0n : await this.#stage.txn.timestamp(TIMEOUT);
+    const cluster = this.#stage.clusterOf(traits, isRaw ? "raw" : "transactional");
+    const backoff = backoffOf(cluster);
+    const found: Key[] = [];
+    for (let { start, end } = query; found.length < limit;) {
+      const located = await (reverse
+        ? cluster.locateBefore(backoff, end)
+        : cluster.locate(backoff, start));
+      const [startKey, endKey] = reverse ? [end, start] : [start, end];
+      const fields = { startKey, endKey, reverse, limit: limit - found.length };
+      const sent = await cluster.sendTo<"RawScan" | "KvScan">(backoff, located, REPEATABLE, (at) =>
+        isRaw ? callOf("RawScan", at, fields) : callOf("KvScan", at, { ...fields, version }),
+      );
+      if (sent.type === "moved") continue;
+      const { response } = sent;
+      if ("pairs" in response && response.error !== undefined) return;
+      found.push(...keysOf("kvs" in response ? response.kvs : response.pairs));
+      const isLast = located.end === EMPTY_KEY || (end !== EMPTY_KEY && end <= located.end);
+      if (reverse ? located.start <= start : isLast) break;
+      if (reverse) end = located.start;
+      else start = located.end;
+    }
+    this.#expect("a correct client", query, found, isRaw ? KEYS : TRANSACTIONAL);
   }
 
   /** Follows region errors. Returns the response, and the end of the region that has given it. */

@@ -1,115 +1,14 @@
 /**
  * Each story sends the requests by which TiKV's clients for Rust and Python lose an update or store
- * half of a commit. Its keys are new, and `first` and `last` lie in different regions.
+ * half of a commit.
  */
-import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
-import type { Traits } from "../../../engine/protocol/clients.ts";
-import {
-  Action,
-  type CheckTxnStatusRequest,
-  type CheckTxnStatusResponse,
-  Mutation,
-  Op,
-  type PrewriteRequest,
-  PrewriteRequest_PessimisticAction,
-} from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { Action, type CheckTxnStatusResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { chance, pick, type Random } from "../../base/random.ts";
 import { commit, expect, send } from "../calls.ts";
-import { TIMEOUT } from "../library.ts";
-import { CHECK, PYTHON, RUST, type Stage } from "./clients.ts";
-
-const HALF = 500_000;
-const VALUE = keyToBytes("v" as Key);
-
-/** One transaction, whose locks have expired as soon as they are granted. */
-export class Story {
-  readonly stage: Stage;
-  readonly first: Key;
-  readonly last: Key;
-  /** Beside `last`. */
-  readonly other: Key;
-  readonly startVersion: bigint;
-
-  constructor(stage: Stage, name: string, startVersion: bigint) {
-    this.stage = stage;
-    this.first = `a/${name}` as Key;
-    this.last = `c/${name}` as Key;
-    this.other = `c/${name}/other` as Key;
-    this.startVersion = startVersion;
-  }
-
-  now(): Promise<bigint> {
-    return this.stage.txn.timestamp(TIMEOUT);
-  }
-
-  /** Returns whether the lock was granted. */
-  async lock(key: Key, primaryLock: Key, traits: Traits = RUST): Promise<boolean> {
-    const { errors } = await send(this.stage.clusterOf(traits), key, "KvPessimisticLock", {
-      mutations: [Mutation.make({ op: Op.PessimisticLock, key })],
-      primaryLock,
-      startVersion: this.startVersion,
-      forUpdateTs: await this.now(),
-      lockTtl: 1,
-    });
-    return errors.length === 0;
-  }
-
-  /** Returns the lock's `min_commit_ts`. Throws if it is refused. */
-  async prewrite(key: Key, fields: Partial<PrewriteRequest> = {}): Promise<bigint> {
-    const { errors, minCommitTs } = await send(this.stage.cluster, key, "KvPrewrite", {
-      mutations: [Mutation.make({ op: Op.Put, key, value: VALUE })],
-      primaryLock: this.first,
-      startVersion: this.startVersion,
-      lockTtl: 1,
-      ...fields,
-    });
-    if (errors.length > 0) throw new ClientError("refused", "the prewrite was refused");
-    return minCommitTs;
-  }
-
-  /** Of a pessimistic transaction, both keys. */
-  async prewriteLocked(): Promise<void> {
-    const pessimisticActions = [PrewriteRequest_PessimisticAction.DO_PESSIMISTIC_CHECK];
-    const fields = { forUpdateTs: await this.now(), pessimisticActions };
-    await this.prewrite(this.first, fields);
-    await this.prewrite(this.last, fields);
-  }
-
-  async commit(key: Key, at?: bigint): Promise<void> {
-    const { error } = await send(this.stage.cluster, key, "KvCommit", {
-      keys: [key],
-      startVersion: this.startVersion,
-      commitVersion: at ?? (await this.now()),
-    });
-    if (error !== undefined) throw new ClientError("refused", "the commit was refused");
-  }
-
-  async status(
-    primaryKey: Key,
-    fields: Partial<CheckTxnStatusRequest>,
-  ): Promise<CheckTxnStatusResponse> {
-    const asked = { primaryKey, lockTs: this.startVersion, verifyIsPrimary: true };
-    const currentTs = fields.currentTs ?? (await this.now());
-    const cluster = this.stage.clusterOf(RUST);
-    return send(cluster, primaryKey, "KvCheckTxnStatus", { ...asked, currentTs, ...fields });
-  }
-
-  /** All of the transaction's locks in the region of `key`. */
-  async resolve(key: Key, commitVersion: bigint): Promise<void> {
-    const { startVersion } = this;
-    await send(this.stage.clusterOf(RUST), key, "KvResolveLock", { startVersion, commitVersion });
-  }
-
-  async expectStored(keys: readonly Key[], isCommitted: boolean): Promise<void> {
-    const found = await this.stage.txn.batchGet(keys.map(keyToBytes), TIMEOUT);
-    const holds = found.length === (isCommitted ? keys.length : 0);
-    const outcome = isCommitted ? "has committed" : "cannot have committed";
-    const problem = `finds ${found.length} of the keys ${keys.join()}, whose transaction ${outcome}`;
-    expect(this.stage, CHECK, holds, problem);
-  }
-}
+import { CHECK, PYTHON, RUST } from "./clients.ts";
+import { oldCleanup } from "./finishing.ts";
+import { HALF, type Stories, type Story } from "./story.ts";
 
 const looksRolledBack = ({ error, lockTtl, commitVersion }: CheckTxnStatusResponse): boolean =>
   error === undefined && lockTtl === 0 && commitVersion === 0n;
@@ -170,15 +69,6 @@ async function cleanupLocks(story: Story, random: Random): Promise<void> {
   await story.expectStored([first, ...secondaries], isComplete);
 }
 
-/** Python meets the expired primary lock of an asynchronous commit that was acknowledged. */
-async function oldCleanup(story: Story): Promise<void> {
-  const { stage, first, last, startVersion } = story;
-  await story.prewrite(first, { useAsyncCommit: true, secondaries: [last] });
-  await story.prewrite(last, { useAsyncCommit: true });
-  await send(stage.clusterOf(PYTHON), first, "KvCleanup", { key: first, startVersion });
-  await story.expectStored([first, last], true);
-}
-
 /** The program rolls back after an error of its commit, which may have happened. */
 async function lateRollback(story: Story, random: Random): Promise<void> {
   const { stage, first, last, startVersion } = story;
@@ -208,7 +98,7 @@ async function missingPrimary(story: Story): Promise<void> {
   await story.resolve(last, 0n);
 }
 
-export const STORIES: Readonly<Record<string, (story: Story, random: Random) => Promise<void>>> = {
+export const STORIES: Stories = {
   "late lock": lateLock,
   "expired lock": expiredLock,
   cleanup_locks: cleanupLocks,

@@ -1,12 +1,12 @@
 /**
- * Clients with the traits of TiKV's clients for Rust, Python and Java. The first scans, and the
- * others run transactions. They need the request path, which guards the scans.
+ * Clients with the traits of TiKV's clients for Rust, Python and Java. Each scans or runs
+ * transactions, as `ROLES` says. They need the request path, which guards the scans.
  */
 import type { KeyMode } from "../../../engine/base/keyspace.ts";
 import { Cluster } from "../../../engine/client/routing/cluster.ts";
 import type { Ports } from "../../../engine/client/ports.ts";
 import type { Traits } from "../../../engine/protocol/clients.ts";
-import { pick, pickWeighted, type Random } from "../../base/random.ts";
+import { chance, pick, pickWeighted, type Random } from "../../base/random.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
 import { asynchronous } from "../async-client.ts";
 import { attempt, type Caller, splitAt } from "../calls.ts";
@@ -14,17 +14,32 @@ import { lockAudit } from "../contenders.ts";
 import type { Counts, WorkloadDefinition } from "../definition.ts";
 import { libraryOf, TIMEOUT, withCalls } from "../library.ts";
 import type { Stage } from "./clients.ts";
+import { CORRECT_STORIES } from "./correct.ts";
+import { FINISHING_STORIES, racingRollback, runFinisher, unmetCommit } from "./finishing.ts";
 import { KEYS, Scans } from "./scans.ts";
-import { STORIES, Story } from "./transactions.ts";
+import { type Stories, Story } from "./story.ts";
+import { STORIES } from "./transactions.ts";
 
 /** Returns the name of the next operation, and starts it. */
 type Operations = (random: Random) => readonly [string, Promise<unknown>];
+
+const STORIES_BEFORE_LONG = 12;
+
+const ROLES: readonly ((stage: Stage) => Operations)[] = [
+  scanning,
+  (stage) => transacting(stage, STORIES),
+  (stage) => transacting(stage, STORIES),
+  scanningAsOthers,
+  (stage) => transacting(stage, { ...FINISHING_STORIES, ...CORRECT_STORIES }),
+  (stage) => transacting(stage, { "racing rollback": racingRollback }, unmetCommit),
+];
 
 export const DEFECTIVE_CLIENTS: WorkloadDefinition<Counts<"defectiveClients">> = {
   count: ({ defectiveClients = 0 }) => defectiveClients,
   client: asynchronous(async (context, ports, operate) => {
     const stage = stageOf(context, ports);
-    const next = context.index === 0 ? scanning(stage) : transacting(stage);
+    if (context.index === 0) runFinisher(stage);
+    const next = ROLES[context.index % ROLES.length]!(stage);
     await operate(context.thinkUs, async (random) => {
       await attempt(context, ...next(random), "refused");
     });
@@ -66,15 +81,30 @@ function scanning(stage: Stage): Operations {
   };
 }
 
-function transacting(stage: Stage): Operations {
+/** Clients that only share the headers of those above. They read the keys that those write. */
+function scanningAsOthers(stage: Stage): Operations {
+  const scans = new Scans(stage);
+  let isWritten = false;
+  return (random) => {
+    if (!isWritten) return ["write", scans.write().then(() => (isWritten = true))];
+    if (chance(random, 150_000)) return ["split", splitAt(stage.cluster, pick(random, KEYS))];
+    if (chance(random, 400_000)) return ["fork's scan", scans.fork(random)];
+    return ["correct scan", scans.correct(random)];
+  };
+}
+
+/** `long` lasts until the run ends, so it comes after other stories. */
+function transacting(stage: Stage, stories: Stories, long?: Stories[string]): Operations {
   let count = 0;
-  const run = async (name: string, random: Random): Promise<void> => {
+  const run = async (name: string, story: Stories[string], random: Random): Promise<void> => {
     const own = `${stage.name}/${++count}/${name}`;
     await splitAt(stage.cluster, "b");
-    await STORIES[name]!(new Story(stage, own, await stage.txn.timestamp(TIMEOUT)), random);
+    await story(new Story(stage, own, await stage.txn.timestamp(TIMEOUT)), random);
   };
   return (random) => {
-    const name = pick(random, Object.keys(STORIES));
-    return [name, run(name, random)];
+    if (long !== undefined && count === STORIES_BEFORE_LONG)
+      return ["long story", run("long story", long, random)];
+    const name = pick(random, Object.keys(stories));
+    return [name, run(name, stories[name]!, random)];
   };
 }

@@ -5,7 +5,7 @@
 import { assert } from "../../../base/assert.ts";
 import { EMPTY_KEY, type Key } from "../../../base/bytes.ts";
 import * as idMap from "../../../base/id-map.ts";
-import { isDecodable } from "../../../region/borders.ts";
+import { isDecodable, isTopBorder } from "../../../region/borders.ts";
 import { overlaps } from "../../../region/descriptor.ts";
 import { endsAtStartOf } from "../../../region/merge/state.ts";
 import { beforeKey, byId, byKey, type RegionInfo, versionOf } from "../../catalog/registry.ts";
@@ -148,6 +148,8 @@ function fitTogether(context: CheckerContext, source: RegionInfo, target: Region
   const keepsTables =
     view.settings["key-type"] === "table" && !view.settings["enable-cross-table-merge"];
   if (keepsTables && tableOf(left.startKey) !== tableOf(right.startKey)) return false;
+  // The next scan would split it off again, and each change outdates the routes that clients keep.
+  if (isTopBorder(right.startKey)) return false;
   const merged = { ...target, region: { ...left, endKey: right.endKey } };
   return (
     checkBoundaries(view, merged) === undefined &&
