@@ -62,7 +62,11 @@ export async function findClients(
   const builders: readonly [string, (name: string) => Promise<Found>][] = [
     ["client-go v2.0.7, the last tagged release", (name) => goClient(name, "go.mod")],
     ["client-go of April 2026", (name) => goClient(name, "recent.mod")],
-    ["the crate tikv-client 0.4.0", rustClient],
+    ["the crate tikv-client 0.4.0", (name) => rustClient(name, "rust", "rutile-test-client")],
+    [
+      "the crate surrealdb-tikv-client 0.5.0",
+      (name) => rustClient(name, "rust-surrealdb", "rutile-test-surrealdb"),
+    ],
     ["tikv-client for Python", pythonClient],
     ["tikv-client-java 3.3.5", javaClient],
   ];
@@ -95,7 +99,7 @@ export async function goClient(name: string, modfile: string): Promise<Found> {
  * Cargo keeps what it builds outside of the repository, so that a fresh clone finds it: compiling
  * the client takes minutes.
  */
-async function rustClient(name: string): Promise<Found> {
+async function rustClient(name: string, folder: string, program: string): Promise<Found> {
   try {
     await exec("cargo", ["--version"]);
   } catch {
@@ -104,14 +108,14 @@ async function rustClient(name: string): Promise<Found> {
   const begun = performance.now();
   const cache = process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache");
   const target = process.env["CARGO_TARGET_DIR"] ?? join(cache, "rutile", "cargo-target");
-  const directory = join(root, "test", "clients", "rust");
+  const directory = join(root, "test", "clients", folder);
   await exec("cargo", ["build", "--quiet", "--locked"], {
     cwd: directory,
     env: { ...process.env, CARGO_TARGET_DIR: target },
   });
   const seconds = ((performance.now() - begun) / 1000).toFixed(1);
   console.log(`# ${name} was built in ${seconds} s`);
-  const file = join(target, "debug", "rutile-test-client");
+  const file = join(target, "debug", program);
   return {
     name,
     client: {

@@ -12,7 +12,6 @@ export const DEFECTS = {
   refusedScan: "an error about an outdated route for an empty region",
   lateWrite: "can arrive late",
   missingPrimary: "whose primary was never written",
-  asynchronousCommit: "an asynchronous commit whose client died",
 } as const;
 
 const PD_FAULTS: readonly Kind[] = ["pd-kill", "pd-restart", "pd-pause"];
@@ -109,8 +108,5 @@ export const mayArriveLate = (history: History, write: Call, key: string): boole
 /** The defect, if the call has failed at a lock that its client will never resolve. */
 export function unresolvedLock({ language }: History, { text }: Call): string | undefined {
   if (language !== "Rust") return undefined;
-  if (/txn_not_found: Some|TxnNotFound/.test(text)) return DEFECTS.missingPrimary;
-  const lock = /lock_version: (\d+),.*?lock_ttl: (\d+),.*?use_async_commit: true/.exec(text);
-  const hasExpired = lock && Number(BigInt(lock[1]!) >> 18n) + Number(lock[2]) < Date.now();
-  return hasExpired ? DEFECTS.asynchronousCommit : undefined;
+  return /txn_not_found: Some|TxnNotFound/.test(text) ? DEFECTS.missingPrimary : undefined;
 }

@@ -104,6 +104,7 @@ pub async fn transactions(client: &TransactionClient) -> Result {
         "scans go up and down through regions, bounded as asked" => scans,
         "a transaction of thousands of keys is committed whole" => many_keys,
         "of two optimistic transactions that write one key, the second has a conflict" => conflict,
+        "the locks that a conflict leaves of an asynchronous commit block nobody after their expiry" => abandoned,
         "an insert of a key that is there is refused" => insert,
         "a transaction that was rolled back leaves nothing" => rollback,
         "a key read for update by an optimistic transaction conflicts with its writer" => skew,
@@ -240,6 +241,23 @@ async fn conflict(client: &TransactionClient) -> Result {
         expect(client, &key("conflict"), Some(b"quick")).await?;
     }
     Ok(())
+}
+
+async fn abandoned(client: &TransactionClient) -> Result {
+    let [primary, contended] = [key("a/abandoned"), key("z/abandoned")];
+    let mut slow = begin(client, mode(false, true, false)).await?;
+    let quick = [(contended.clone(), b"quick".to_vec())];
+    write(client, OPTIMISTIC, &quick).await?;
+    for written in [&primary, &contended] {
+        slow.put(written.clone(), b"slow".to_vec()).await?;
+    }
+    let outcome = slow.commit().await;
+    ensure!(outcome.is_err(), "the commit has met no conflict");
+    // The program does not roll back, and the lock lives for three seconds.
+    drop(slow);
+    tokio::time::sleep(Duration::from_secs(4)).await;
+    expect(client, &primary, None).await?;
+    expect(client, &contended, Some(b"quick")).await
 }
 
 async fn insert(client: &TransactionClient) -> Result {
