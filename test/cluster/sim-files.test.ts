@@ -81,7 +81,7 @@ test("a file that does not load is a usage error with its line", () => {
   assert.match(sim(2, "bad.mjs"), /^error: bad\.mjs: line 2: .*\n$/);
   write("bad.cjs", 'throw new TypeError("a wrong field");');
   write("imports.mjs", 'export { default } from "./bad.cjs";');
-  assert.match(sim(2, "imports.mjs"), /^error: imports\.mjs: a wrong field\n$/);
+  assert.match(sim(2, "imports.mjs"), /^error: imports\.mjs: line 1 of bad\.cjs: a wrong field\n$/);
   write("bad.json", '{\n"duration": "1s",\n}');
   assert.match(sim(2, "bad.json"), /^error: bad\.json: invalid JSON in line 3: .*\n$/);
 });
