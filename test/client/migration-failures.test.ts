@@ -58,7 +58,7 @@ test("the plan finds a record that can be read but not rewritten", () =>
         version: 2,
         indexes: { byMail },
         ...more,
-      } as never);
+      });
       await failure(migrate(client, [next]), "refused", /changed nothing.*\n.*convert or index/);
     }
   }));

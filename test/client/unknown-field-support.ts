@@ -19,12 +19,12 @@ let prefixes = 0;
 
 /** The same records with the schema, and with one that knows all fields. */
 export function releases(
-  schema: any,
+  schema: unknown,
   declare: Declare = KINDS["collection"]!,
   codec: typeof codecs.json = codecs.json,
 ): any[] {
   const prefix = `unknown fields ${++prefixes}`;
-  return [schema, z.unknown()].map((one) => declare(prefix, codec(one), one));
+  return [schema, z.unknown()].map((one) => declare(prefix, codec(one as never), one));
 }
 
 export async function withClient(body: (client: TxnClient) => Promise<void>): Promise<void> {
@@ -35,7 +35,7 @@ export async function withClient(body: (client: TxnClient) => Promise<void>): Pr
 /** Returns what is stored after `change` was applied to the read of `stored`. */
 export async function updated(
   client: TxnClient,
-  schema: any,
+  schema: unknown,
   stored: unknown,
   change: (read: any) => unknown,
 ): Promise<unknown> {

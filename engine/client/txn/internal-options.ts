@@ -43,11 +43,11 @@ export const unlessAhead = <Reads>(options: unknown, reads: Reads): Reads | unde
 /** `options` for a write that runs `guard`. They also inherit what the caller's do. */
 export const guarded = <Options>(options: Options, guard: WriteGuard): Options =>
   isRecord(options)
-    ? ({
+    ? {
         __proto__: Object.getPrototypeOf(options) as object,
         ...options,
         [GUARD]: guard,
-      } as Options)
+      }
     : options;
 export const guardIn = (options: object): WriteGuard | undefined =>
   Reflect.get(options, GUARD) as WriteGuard | undefined;

@@ -47,7 +47,12 @@ interface Registry {
 }
 
 /** All tokens are deeply equal, and so are two reads of one value. */
-class UnknownFields {}
+class UnknownFields {
+  /** Libraries that copy or wrap objects leave those with a tag of their own alone. */
+  get [Symbol.toStringTag](): string {
+    return "UnknownFields";
+  }
+}
 
 /** Two copies of the package may read and write the same objects. */
 const REGISTRY: unique symbol = Symbol.for(`${INTERNALS.description}/origins`);
