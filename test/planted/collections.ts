@@ -148,8 +148,8 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
     "IX13",
     "with writeAs, the entries are those of the value before its conversion",
     "changes.ts",
-    "  return older;",
-    "  return Object.assign(older, { given: bytes });",
+    "{ bytes: older,",
+    "{ bytes: Object.assign(older, { given: bytes }),",
     {
       file: "changes.ts",
       find: "codec.decode(next.key, next.value)",
