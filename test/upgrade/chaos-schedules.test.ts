@@ -1,6 +1,7 @@
 /** The schedules of `rutile chaos` load whole. `cluster/upgrade-chaos` replays them. */
 import { readFileSync } from "node:fs";
 import * as assert from "uvu/assert";
+import { LAST_RELEASE } from "../../bench/released.ts";
 import { loadSchedule } from "../../chaos/schedule.ts";
 import { suite } from "../harness.ts";
 import { chaosSchedules } from "./fixture.ts";
@@ -21,8 +22,8 @@ for (const { name, path } of chaosSchedules()) {
   });
 }
 
-test("each kind of fault is in a schedule of release 0.13.0", () => {
-  const ofRelease = chaosSchedules().filter(({ name }) => name.startsWith("0.13.0/"));
+test("each kind of fault is in a schedule of the last release", () => {
+  const ofRelease = chaosSchedules().filter(({ name }) => name.startsWith(`${LAST_RELEASE}/`));
   const kinds = ofRelease.flatMap(({ path }) => loadSchedule(path).faults.map(({ kind }) => kind));
   assert.equal(new Set(kinds), new Set(KINDS));
 });
