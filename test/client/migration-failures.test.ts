@@ -128,6 +128,19 @@ test("four callers write what one writes, in about its time, and the position on
     assert.ok(four.keys < one.keys + 30 && four.ms < 1.3 * one.ms, JSON.stringify([one, four]));
   }));
 
+test("four callers leave most of a rewrite to one of them", () =>
+  cluster.run(async (client, given) => {
+    await filled(client, "rewritten", mails(4000));
+    const { ports, seen } = observed(given);
+    const next = collection("rewritten", { ...types, version: 2, migrations: { 2: (old) => old } });
+    await Promise.all([1, 2, 3, 4].map(() => migrate(cluster.clientOf(ports), [next])));
+    const written = seen.calls.flatMap(({ method, request }) =>
+      method === "KvPrewrite" ? request.mutations : [],
+    );
+    assert.ok(written.length < 1.5 * 4000, `${written.length} keys`);
+    assert.is((await migrate(client, [next], { dryRun: true }))[0]!.oldRecords, 0);
+  }));
+
 test("callers share the rebuild of an index whose entries a migration changes", () =>
   cluster.run(async (client, ports) => {
     await filled(client, "rebuilt", mails(300), { indexes: { unique } });

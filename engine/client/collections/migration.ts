@@ -20,6 +20,7 @@ import { storeComparison } from "./comparison.ts";
 import { dropAsPlanned } from "./drop.ts";
 import { IndexWork } from "./index-work.ts";
 import type { Layout } from "./layout.ts";
+import { clusterOf, pause } from "./leases.ts";
 import { buildIndex } from "./maintenance.ts";
 import { type Planned, planMigration } from "./migration-plan.ts";
 import type { IndexPlan, MigrateOptions, MigrationPlan } from "./migration-types.ts";
@@ -33,6 +34,9 @@ import { writerOf } from "./writer.ts";
 
 /** An index gets a new id at its rebuild, and after each build that has found duplicates. */
 const MAX_JOINS = 4;
+
+/** How long a rewrite leaves the records to a concurrent one, before it catches up. */
+const YIELD_MS = 500;
 
 /** One index of a plan. */
 interface Step extends IndexPlan {
@@ -201,6 +205,8 @@ async function rewriteRecords(
 ): Promise<void> {
   const { codec, title: collection } = layout;
   const step = stepOptions(options);
+  /** Whether an attempt since the last commit has found old records. */
+  let hasTried = false;
   const rewrite = async (t: Transaction, pairs: readonly Pair[]): Promise<number> => {
     const { parts, replaced } = writerOf(t);
     const own = await ownRecords(newestSnapshot(parts), layout, pairs, step);
@@ -213,6 +219,7 @@ async function rewriteRecords(
         ...expiringAt(expiresAtMs),
       });
     };
+    hasTried ||= old.length > 0;
     await Promise.all(old.map(put));
     return old.length;
   };
@@ -227,8 +234,12 @@ async function rewriteRecords(
     retryOf(options),
     rewrite,
     indexes,
-  ))
+  )) {
     report((done += count));
+    // A concurrent call has rewritten these records first, and the next batch would lose to it too.
+    if (hasTried && count === 0) await pause(await clusterOf(client, step), YIELD_MS, step);
+    hasTried = false;
+  }
 }
 
 const retryOf = ({ timeoutMs, signal, priority, separate }: MigrateOptions): RetryOptions => ({
