@@ -2,6 +2,7 @@
 import * as assert from "uvu/assert";
 import { SMALL_RECORDS } from "../../engine/client/collections/comparison.ts";
 import type { Ports } from "../../engine/client/ports.ts";
+import { DENIED, PERMISSION_DENIED } from "../../engine/protocol/status.ts";
 import { codecs, collection, migrate, subspace } from "../../runtime/client/index.ts";
 import type { TxnClient } from "../../runtime/client/index.ts";
 import { suite } from "../harness.ts";
@@ -124,6 +125,23 @@ test("a subspace's transaction does not commit after an index has been registere
     await define(client, "late");
     await pause(ports, 1100);
     await failure(t.commit(), "misuse", /would bypass the index/);
+  }));
+
+test("a subspace whose grant excludes the definition still writes, also beyond the lease", () =>
+  cluster.run(async (client, ports) => {
+    const denial = {
+      reason: "refused",
+      code: PERMISSION_DENIED,
+      message: `${DENIED}: lacks read`,
+    } as const;
+    const tikv: typeof ports.transport.tikv = (address, call, options) =>
+      call.method === "KvGet" && call.request.key.endsWith("\xfe")
+        ? Promise.resolve({ ok: false, ...denial })
+        : ports.transport.tikv(address, call, options);
+    const tenant = cluster.clientOf({ ...ports, transport: { ...ports.transport, tikv } });
+    const space = subspace(["granted", "acme"], types);
+    await tenant.transaction((t) => space.put(t, [1], "a").then(() => pause(ports, 1500)));
+    assert.is(await space.get(client, [1]), "a");
   }));
 
 test("a subspace's writes enter the buffer at once, and share one read of the definition", () =>

@@ -183,6 +183,26 @@ test("migrate prints its plan, and drops or builds a staged index only with its 
   await ctl.says(`migrate ${TWO}`, /nothing to do\n$/);
 });
 
+test("migrate asks at a terminal, names duplicates, and needs a flag for a changed function", async () => {
+  const ctl = await shop();
+  const withIndexes = (name: string, indexes: string): string =>
+    itemsIn(name, `value: z.object({ ...fields, euros: z.number() }), indexes: { ${indexes} }`);
+  const twins = withIndexes("twins.mjs", "byCode, byName: { ...byName, unique: true }");
+  await ctl.says(`migrate ${twins} --dry-run`, /^4 [^]*duplicate: .*\["n0"\]\n.*\["n1"\]\n/);
+  const upper = withIndexes(
+    "upper.mjs",
+    "byCode: { ...byCode, of: (i) => [i.code.toUpperCase()] }",
+  );
+  await ctl.says(`migrate ${upper}`, /^4 [^]*nothing was changed.* pass --old-stopped/);
+  await ctl.says(
+    `migrate ${upper} --old-stopped`,
+    /^4 [^]*will fail[^]*y\/N[^]*not confirmed/,
+    "n\n",
+  );
+  await ctl.says(`migrate ${upper} --old-stopped`, /^0 [^]*y\/N/, "y\n");
+  await ctl.says(`migrate ${TWO} --old-stopped --yes`, /^0 (?![^]*y\/N)/, "");
+});
+
 test("a damaged record is deleted only with --damaged, which repairs the indexes", async () => {
   const [ctl, items] = [await shop(), await itemsOf(ONE)];
   await using(ctl.path, ({ client }) => client.put(items.pack(["a", 1]), "rutile/v1 {"));
