@@ -64,4 +64,31 @@ test("large numbers and big integers keep their types through an export", async 
   ]);
 });
 
+test("--overwrite keeps the fields that the schema does not know, or writes nothing", async () => {
+  const of = (top: string, inner: string): Table =>
+    table(
+      `key: ["integer"], value: z.object({ n: z.int(), ${top} in: z.object({ a: z.int(), ${inner} }) })`,
+    );
+  const path = scratch();
+  const [wide, narrow] = [of("secret: z.string(),", "b: z.int()"), of("", "")].map(({ module }) =>
+    ctlWith("--data-dir", path, "--collection", module),
+  );
+  const line = (id: number, value: object): string => `${JSON.stringify({ key: [id], value })}\n`;
+  const whole = { n: 1, secret: "s", in: { a: 1, b: 7 } };
+  await wide!.says(`import ${saved(line(1, whole) + line(2, whole))}`, /^0 imported 2/);
+  const edited = line(1, { n: 2, in: { a: 1 } });
+  await narrow!.says(
+    `import ${saved(edited + line(2, { n: 1, in: { a: 2 } }))} --overwrite`,
+    /line 2: key \[2\] cannot be replaced: .*"in\.b".*delete the record first; nothing was imported/,
+  );
+  await narrow!.says(`import ${saved(edited)} --overwrite`, /^0 imported 1/);
+  const copy = join(scratch(), "copy.jsonl");
+  await wide!.says(`export ${copy}`, /^0 exported 2/);
+  const lines = readFileSync(copy, "utf8").trim().split("\n");
+  same(
+    lines.map((text) => (JSON.parse(text) as { value: unknown }).value),
+    [{ ...whole, n: 2 }, whole],
+  );
+});
+
 test.run();

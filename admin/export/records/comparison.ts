@@ -2,6 +2,7 @@
 import { equalBytes, type Key } from "../../../engine/base/bytes.ts";
 import { keyText, type Pair } from "../../../engine/client/bytes.ts";
 import { firstKey, type Reader } from "../../../engine/client/collections/batches.ts";
+import { encodeForPut } from "../../../engine/client/collections/changes.ts";
 import { spoiledError } from "../../../engine/client/collections/errors.ts";
 import { getPairs } from "../../../engine/client/txn/unconverted-reads.ts";
 import { readDefinitions, type Target } from "../../../runtime/backup/collection-definitions.ts";
@@ -95,7 +96,7 @@ export async function checkTarget(job: Job, extremes: Extremes): Promise<Checked
   return { overlapping, needsOrder };
 }
 
-/** Leaves out equal records. One that it may not overwrite goes to `bad`, or else is an error. */
+/** Leaves out equal records. One that it cannot overwrite goes to `bad`, or else is an error. */
 export async function changesIn(
   job: Job,
   reader: Reader,
@@ -113,16 +114,39 @@ export async function changesIn(
     if (old === undefined) return job.isLive(pair) ? { type: "insert", pair } : [];
     if (!job.isLive(pair)) return overwrite ? { type: "delete", pair, old } : [];
     if (isEqual(job, pair, old)) return [];
-    if (overwrite) return { type: "put", pair, old };
+    let problem = "exists with another record (--overwrite replaces it)";
+    try {
+      if (overwrite) return { type: "put", pair: withUnknownFields(job, reader, pair, old), old };
+    } catch (error) {
+      const [reason] = (((error as Error).cause ?? error) as Error).message.split(". To ");
+      problem = `cannot be replaced: ${reason}: use a declaration that knows all its fields, or delete the record first`;
+    }
     const error = (): CommandError =>
       new CommandError(
         EXIT.refused,
-        `${source.place(pair.line)}: key ${keyTextOf(loaded, pair.key)} exists with another record (--overwrite replaces it)`,
+        `${source.place(pair.line)}: key ${keyTextOf(loaded, pair.key)} ${problem}`,
       );
     if (bad === undefined) throw error();
     bad.add(pair.line, error);
     return [];
   });
+}
+
+/** As a put of a new object keeps those of `old`. Throws where that would. */
+function withUnknownFields(
+  { loaded }: Job,
+  reader: Reader,
+  pair: NumberedPair,
+  old: Pair,
+): NumberedPair {
+  const { layout } = loaded.declaration;
+  const { bytes, complete } = encodeForPut(
+    layout,
+    pair.key,
+    layout.codec.decode(pair.key, pair.value),
+  );
+  const value = complete?.(old.value, reader) ?? bytes;
+  return value === bytes ? pair : { ...pair, value };
 }
 
 /** The stored record may have an earlier version, or its fields in another order. */
