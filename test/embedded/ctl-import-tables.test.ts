@@ -169,6 +169,27 @@ test("a time has any offset, and is neither guessed nor cut, also by a schema th
   }
 });
 
+test("a schema that coerces changes no null and no text of JSON", async () => {
+  const coerced = of(`at: z.coerce.date().optional(), n: z.coerce.number().optional(),
+    ok: z.coerce.boolean().optional(), s: z.coerce.string().optional(), may: z.coerce.date().nullish()`);
+  const file = (...fields: string[]): string =>
+    saved(fields.map((field, id) => `{"id":${id},${field}}`).join("\n"));
+  const nulls = ["at", "n", "ok", "s"].map((name) => `"${name}":null`);
+  const texts = ['"at":"03/01/2026"', '"at":"2026-02-30"', '"n":""', '"n":"9007199254740993"'];
+  await coerced.refuses(
+    file(...nulls, ...texts, '"ok":"false"'),
+    "",
+    /line 1: the null in at would be stored as "1970-.*--types 'ok=boolean'.*9 bad lines/s,
+  );
+  same(
+    await coerced.values(
+      file('"at":"2026-03-01","n":"1.5","ok":"false","s":7,"may":null'),
+      "--types ok=boolean",
+    ),
+    [{ at: new Date("2026-03-01"), n: 1.5, ok: false, s: "7", may: null }],
+  );
+});
+
 test("a number keeps its digits, or is refused", async () => {
   const id = "1500000000123456800";
   const numbers = of(

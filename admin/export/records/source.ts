@@ -5,7 +5,6 @@ import { differences, findFields, type Path } from "../../../runtime/client/type
 import { type Issue, pathOf } from "../../../runtime/client/typed/schema.ts";
 import { CommandError, EXIT } from "../../cli/failure.ts";
 import { BadField } from "../../collections/exact-json.ts";
-import { droppedField } from "../../collections/json.ts";
 import type { LoadedCollection } from "../../collections/load.ts";
 import { usage } from "../../ctl/live/input.ts";
 import {
@@ -19,11 +18,12 @@ import {
   parsedLines,
 } from "../reader.ts";
 import { checkKeySize, isFields } from "../record.ts";
-import { BadLines, columnsText, optionText, problemText, renameOrSkip } from "./bad-lines.ts";
+import { BadLines, columnsText, optionText, problemText } from "./bad-lines.ts";
 import { Columns } from "./columns.ts";
 import { csvRows, dialectOf, lineBreaksIn } from "./csv.ts";
 import { JsonLines } from "./json-lines.ts";
 import { CSV_FLAGS, type Mapping, mappingOf, type Row, type SourceFlags } from "./options.ts";
+import { checkChanges } from "./schema-changes.ts";
 
 /** Files that are no text, by their first bytes in hex. */
 const BINARY_FILES: readonly (readonly [string, string])[] = [
@@ -133,18 +133,14 @@ export class Source {
     }
   }
 
-  #pairOf(line: number, read: () => Row, mayDrop: boolean): NumberedPair {
+  #pairOf(line: number, read: () => Row, mayChange: boolean): NumberedPair {
     const { schema, declaration } = this.#mapping.loaded;
     let row: Row | undefined;
     try {
       const { value, expiresAtMs } = (row = read());
       const key = declaration.format.packKey(row.key);
       checkKeySize(key);
-      const dropped = mayDrop ? droppedField(schema, value) : undefined;
-      if (dropped !== undefined) {
-        const advice = dropped.includes(".") ? "" : `: ${renameOrSkip(dropped)}`;
-        usage(`the schema has no field ${dropped}, and would not store it${advice}`);
-      }
+      if (mayChange && schema !== undefined) checkChanges(schema, value, this.#mapping.flags);
       if (isFields(value) && this.#given.size < MAX_GIVEN_FIELDS)
         for (const name in value) this.#given.add(name);
       return { key, value: encodeRecord(declaration.layout, key, value), expiresAtMs, line };

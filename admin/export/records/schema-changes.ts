@@ -1,0 +1,49 @@
+/** Refuses a value that the collection's schema would accept, but not store as it is meant. */
+import { differences, fieldAt, isSame, pathText } from "../../../runtime/client/typed/fields.ts";
+import { type StandardSchema, validated } from "../../../runtime/client/typed/schema.ts";
+import { BadField } from "../../collections/exact-json.ts";
+import { BadValue, type Reading } from "../../collections/exact-values.ts";
+import { usage } from "../../ctl/live/input.ts";
+import { optionText, renameOrSkip } from "./bad-lines.ts";
+import { CELL_TYPES, type CellType } from "./cells.ts";
+
+/** What a schema that coerces calls. These take `null` for 1970, and "false" for true. */
+const COERCIONS: readonly (readonly [CellType, (given: string) => unknown])[] = [
+  ["date", (given) => new Date(given)],
+  ["number", Number],
+  ["boolean", Boolean],
+  ["string", String],
+];
+
+/** A text that the schema coerces must give what it would give as a cell of CSV. */
+export function checkChanges(schema: StandardSchema, value: unknown, reading: Reading): void {
+  let result: unknown;
+  try {
+    result = validated(schema, value);
+  } catch {
+    // The collection's own error follows.
+    return;
+  }
+  for (const path of differences(value, result)) {
+    const [given, stored, name] = [fieldAt(value, path), fieldAt(result, path), pathText(path)];
+    if (stored === undefined) {
+      const advice = path.length === 1 ? `: ${renameOrSkip(name)}` : "";
+      usage(`the schema has no field ${name}, and would not store it${advice}`);
+    }
+    if (given !== null && typeof given !== "string") continue;
+    const [type] = COERCIONS.find(([, coerce]) => isSame(coerce(given!), stored)) ?? [];
+    if (type === undefined) continue;
+    const problem = `would be stored as ${JSON.stringify(stored)}`;
+    if (given === null)
+      usage(`the null in ${name} ${problem}: make the field nullable, or leave it out of the line`);
+    try {
+      if (!isSame(CELL_TYPES[type](given, reading, name), stored))
+        throw new BadValue(
+          problem,
+          path.length === 1 ? `add ${optionText("--types", `${name}=${type}`)}` : undefined,
+        );
+    } catch (error) {
+      throw error instanceof BadValue ? new BadField(path, given, error) : error;
+    }
+  }
+}
