@@ -8,6 +8,7 @@ import { gives, isSchema, type StandardSchema } from "../../runtime/client/typed
 import { childrenOf, optionsOf } from "../../runtime/client/typed/schema-structure.ts";
 import {
   BadValue,
+  exactInteger,
   exactNumber,
   exactTime,
   INTEGER,
@@ -148,17 +149,16 @@ function leafOf(
 }
 
 function numberOf(text: string, keeps: (value: unknown) => boolean, reading: JsonReading): unknown {
-  const [number, digits] = [Number(text), INTEGER.exec(text)?.[1]];
+  const number = Number(text);
   const takesNumber = keeps(number);
-  if (digits === undefined) {
-    if (!takesNumber && Number.isInteger(number) && keeps(BigInt(number)))
-      throw new BadValue("is not an integer: save all its digits, without an exponent");
-    return exactNumber(text, reading);
+  if (INTEGER.exec(text)?.[1] !== text) {
+    const wantsBigint = !takesNumber && Number.isInteger(number) && keeps(BigInt(number));
+    return wantsBigint ? exactInteger(text) : exactNumber(text, reading);
   }
-  const big = BigInt(digits);
+  const big = BigInt(text);
   if (takesNumber !== keeps(big)) return takesNumber ? exactNumber(text, reading) : big;
   const isNumber =
-    String(number) === digits && (reading.isFromJavaScript === true || BigInt(number) === big);
+    String(number) === text && (reading.isFromJavaScript === true || BigInt(number) === big);
   return isNumber ? number : big;
 }
 

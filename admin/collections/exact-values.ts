@@ -65,6 +65,18 @@ export function exactNumber(text: string, { roundNumbers }: Reading): number {
   throw new BadValue(TOO_LONG, "use a string, or add --round-numbers");
 }
 
+/** pandas writes a column of integers with NULLs as floats, which rounds long ones. */
+export function exactInteger(text: string): bigint {
+  const digits = INTEGER.exec(text)?.[1];
+  if (digits !== undefined && (digits === text || Number.isSafeInteger(Number(digits))))
+    return BigInt(digits);
+  throw new BadValue(
+    /^[+-]?\d+(\.0*$|(\.\d+)?e)/i.test(text)
+      ? "is not an integer, but a float that may have lost digits: save it as an integer"
+      : `is not an integer${/\d/.test(text) ? ": save all its digits, without units and separators" : ""}`,
+  );
+}
+
 /** ISO 8601, also with a space before the time or the zone. A day alone is midnight in UTC. */
 export function exactTime(text: string, { timeZone, roundTimes }: Reading): Date {
   if (isDate(text)) return new Date(text);

@@ -200,6 +200,9 @@ test("a number keeps its digits, or is refused", async () => {
     { big: BigInt(id), list: [BigInt(id), 1n], n: 0.1 },
   ]);
   await numbers.refuses(line('"big":1.5000000001234568e18'), "", /field big: .*is not an integer/);
+  for (const file of [line('"big":9007199254740992.0'), saved("id,big\n1,9007199254740992.0")])
+    await numbers.refuses(file, "", / big: .*a float that may have lost digits/);
+  same(await numbers.values(saved("id,big\n1.0,3.0")), [{ big: 3n }]);
   await numbers.refuses(line('"n":9007199254740993'), "--round-numbers", /field n: .*more digits/);
   for (const file of [line('"n":12345678901234567.89'), saved("id,n\n1,12345678901234567.89")]) {
     await numbers.refuses(file, "", / n: .*--round-numbers/);

@@ -2,9 +2,9 @@
 import { parseRecordJson } from "../../collections/exact-json.ts";
 import {
   BadValue,
+  exactInteger,
   exactNumber,
   exactTime,
-  INTEGER,
   type Reading,
   TOO_LONG,
 } from "../../collections/exact-values.ts";
@@ -45,8 +45,8 @@ export const CELL_TYPES: Readonly<Record<CellType, Convert>> = {
     text.includes(".")
       ? wrong("is no number with a decimal comma: save it without separators of thousands")
       : numberOf(text.trim().replace(",", "."), reading, name),
-  integer: (text) => safe(Number(digitsOf(text))),
-  bigint: (text) => BigInt(digitsOf(text)),
+  integer: (text) => safe(Number(exactInteger(text.trim()))),
+  bigint: (text) => exactInteger(text.trim()),
   boolean: (text) => BOOLEANS.get(text.trim().toLowerCase()) ?? wrong("is neither true nor false"),
   date: (text, reading) => exactTime(text.trim(), reading),
   bytes(text) {
@@ -90,13 +90,7 @@ function numberOf(text: string, reading: Reading, name: string): number {
 }
 
 const safe = (number: number): number =>
-  Number.isSafeInteger(number) ? number + 0 : wrong(`${TOO_LONG}: use a bigint or a string`);
-
-const digitsOf = (text: string): string =>
-  INTEGER.exec(text.trim())?.[1] ??
-  wrong(
-    `is not an integer${/\d/.test(text) ? ": save all its digits, without units and separators" : ""}`,
-  );
+  Number.isSafeInteger(number) ? number : wrong(`${TOO_LONG}: use a bigint or a string`);
 
 function wrong(problem: string): never {
   throw new BadValue(problem);
