@@ -109,6 +109,20 @@ test("quotation marks never join rows unasked", async () => {
   await titles.refuses(saved("id,title\n1,a"), "--columns id,title", /line 1 is a header/);
 });
 
+test("a delimiter within a cell moves no cells, also if the last one is empty", async () => {
+  const people = of("name: z.string(), note: z.string().optional()");
+  for (const rows of ["1|Ada|\n2|a|b|", "2|a|b|\n1|Ada|"])
+    await people.refuses(
+      saved(`id|name|note\n${rows}`),
+      "--quoting none",
+      /line 3 has . cells, and line 2 has/,
+    );
+  same(await people.values(saved("id,name,note\n1,Ada,,\n2,a,b,")), [
+    { name: "Ada" },
+    { name: "a", note: "b" },
+  ]);
+});
+
 test("NULL becomes null or no field, and a default or an empty text only if that is certain or asked", async () => {
   const fields = of(
     `a: z.string().optional(), b: z.string().default("DE"), c: z.string(), d: z.int().nullish()`,

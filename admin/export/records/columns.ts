@@ -44,6 +44,7 @@ export class Columns {
   readonly #unnamed: readonly number[];
   /** The cells that a row must have. */
   readonly #width: number;
+  #firstRecord: CsvRow | undefined;
 
   /** `first` is the header, unless `--columns` names the columns. */
   constructor(mapping: Mapping, dialect: Dialect, first: CsvRow) {
@@ -78,6 +79,7 @@ export class Columns {
 
   rowOf(row: CsvRow): Row {
     if (row.cells.length !== this.#width || this.#unnamed.length > 0) this.#checkWidth(row);
+    if (row.cells.length !== (this.#firstRecord ??= row).cells.length) this.#checkSurplus(row);
     if (row.hasLineBreak && this.#mapping.flags.quoting === undefined) this.#checkLines(row);
     const key = this.#key.map((column) => this.#cell(column, row));
     const value: Record<string, unknown> = {};
@@ -147,6 +149,15 @@ export class Columns {
     if (!hasHeader && cells.length === 1) advice = "name the file's delimiter with --delimiter";
     usage(
       `line ${line} has ${cells.length} cells, and ${hasHeader ? "the header" : "--columns"} ${this.#width}: ${advice}`,
+    );
+  }
+
+  /** Empty cells beyond the header are layout if all rows have them. Otherwise cells have moved. */
+  #checkSurplus({ line, cells }: CsvRow): void {
+    const first = this.#firstRecord!;
+    if (Math.max(cells.length, first.cells.length) <= this.#header.names.length) return;
+    usage(
+      `line ${line} has ${cells.length} cells, and line ${first.line} has ${first.cells.length}: put a cell that contains ${JSON.stringify(this.#dialect.delimiter)} in quotation marks, or delete the extra one`,
     );
   }
 
