@@ -301,7 +301,7 @@ test("rows are limited whatever their cells are, and many columns and blank line
     /column a: .*262144 JSON values/,
   );
   const names = Array.from({ length: 50_000 }, (_, i) => `c${i}`).join();
-  same(await loose.values(saved(`id,${names}${"\n".repeat(500_000)}1,${names}`), flags), [
+  same(await loose.values(saved(`id,${names}${"\n \n".repeat(250_000)}1,${names}`), flags), [
     { id: 1 },
   ]);
 });

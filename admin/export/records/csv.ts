@@ -89,6 +89,8 @@ class RowParser extends Parser {
       this.rows.push({ line: this.line, hasLineBreak: breaks > 0, cells, quoted });
     this.#linesOfRows += 1 + breaks;
     this.unfinishedBytes = 0;
+    // The parser builds a costly error for each row of another length than its first.
+    (this.info as { records: number }).records = 0;
     return true;
   }
 }
