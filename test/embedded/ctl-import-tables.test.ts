@@ -185,7 +185,8 @@ test("a time has any offset, and is neither guessed nor cut, also by a schema th
 
 test("a schema that coerces changes no null and no text of JSON", async () => {
   const coerced = of(`at: z.coerce.date().optional(), n: z.coerce.number().optional(),
-    ok: z.coerce.boolean().optional(), s: z.coerce.string().optional(), may: z.coerce.date().nullish()`);
+    ok: z.coerce.boolean().optional(), s: z.coerce.string().optional(),
+    may: z.coerce.date().nullish()`);
   const file = (...fields: string[]): string =>
     saved(fields.map((field, id) => `{"id":${id},${field}}`).join("\n"));
   const nulls = ["at", "n", "ok", "s"].map((name) => `"${name}":null`);

@@ -67,7 +67,8 @@ test("large numbers and big integers keep their types through an export", async 
 test("--overwrite keeps the fields that the schema does not know, or writes nothing", async () => {
   const of = (top: string, inner: string): Table =>
     table(
-      `key: ["integer"], value: z.object({ n: z.int(), ${top} in: z.object({ a: z.int(), ${inner} }) })`,
+      `key: ["integer"], value: z.object({ n: z.int(), ${top}
+      in: z.object({ a: z.int(), ${inner} }) })`,
     );
   const path = scratch();
   const [wide, narrow] = [of("secret: z.string(),", "b: z.int()"), of("", "")].map(({ module }) =>
