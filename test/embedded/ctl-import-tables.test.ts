@@ -134,10 +134,13 @@ test("NULL becomes null or no field, and a default or an empty text only if that
     { a: "", b: "", c: "NA", d: null },
   ]);
   same(await fields.values(saved('"id","a","c"\n"1","","x"'), '--null ""'), [{ b: "DE", c: "x" }]);
+  same(await fields.values(saved("id\ta\tb\tc\n1\t\t\t"), "--default  --quoting csv"), [
+    { b: "DE", c: "" },
+  ]);
   await fields.refuses(saved('"id","a","c"\n"1","","x"'), "", /column a: .*quotes every cell/);
   same(await fields.values(saved("id,c,d\n1,,"), "--default  --null NA"), [{ b: "DE", c: "" }]);
   await fields.refuses(saved('id,c\n1,""\n2,'), "", /line 3, column c: .*both NULL and empty/);
-  await fields.refuses(saved("id,c\n1,"), "--null ", /line 2, column c: "" is NULL/);
+  await fields.refuses(saved("id,c\n1,"), "--null ", /line 2, column c: "" stands for NULL/);
   await fields.refuses(saved("id,a,c\n1,NA,x"), "", /column a: "NA" may stand for NULL/);
   await fields.refuses(
     saved("id\ta\tc\n1\t\tx"),

@@ -97,6 +97,6 @@ export class Nulls {
       ofNull === "default"
         ? `add ${optionText("--default", written)} to store its default`
         : "fill the cell, or change the schema";
-    throw new BadValue("is NULL, which the field does not allow", remedy);
+    throw new BadValue("stands for NULL, which the field does not allow", remedy);
   }
 }
