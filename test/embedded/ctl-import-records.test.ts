@@ -84,7 +84,7 @@ test("a bad file names its line and column, and creates no database", async () =
   const good = `${HEAD}\na,1,c1,1,"two\r\nlines"\n`;
   for (const [content, cause] of [
     [`${good}a,2,c2,dear,`, /line 4, column euros: "dear" is not a number/],
-    [`${good}a,2,c2,,`, /line 4, column euros: "" is NULL/],
+    [`${good}a,2,c2,,`, /line 4, column euros: "" stands for NULL/],
     [`${good}a,1.2E+11,c2,1,`, /line 4, column id: .* is not an integer/],
     [`${good},2,c2,1,`, /line 4, column shop: .*belongs to the key/],
     [`${good}a,1,c2,1,`, /line 4, columns shop, id: line 2 has the key \["a",1\] too/],

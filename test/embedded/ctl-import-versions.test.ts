@@ -80,7 +80,7 @@ test("--overwrite keeps the fields that the schema does not know, or writes noth
   const edited = line(1, { n: 2, in: { a: 1 } });
   await narrow!.says(
     `import ${saved(edited + line(2, { n: 1, in: { a: 2 } }))} --overwrite`,
-    /line 2: key \[2\] cannot be replaced: .*"in\.b".*delete the record first; nothing was imported/,
+    /line 2: key \[2\] cannot be replaced: .*"in\.b".*delete the record.*; nothing was imported/,
   );
   await narrow!.says(`import ${saved(edited)} --overwrite`, /^0 imported 1/);
   const copy = join(scratch(), "copy.jsonl");
