@@ -33,8 +33,9 @@ export const rowKey = (row: number): Key => `k${String(row).padStart(6, "0")}` a
 
 const VALUE = Uint8Array.of(1);
 const HEADER = ResponseHeader.make({ clusterId: 7n });
-const LOST = { ok: false, reason: "lost", code: 14, message: "connection refused" } as const;
-const LATE = { ...LOST, code: 4, message: "deadline exceeded" } as const;
+const LATE = { ok: false, reason: "lost", code: 4, message: "deadline exceeded" } as const;
+/** The real transport also knows that it has not sent such a request. */
+const REFUSED = { ...LATE, code: 14, message: "connection refused", isUnsent: true } as const;
 const CANCELLED = { ok: false, reason: "cancelled", code: 1, message: "cancelled" } as const;
 const UNIMPLEMENTED = { ok: false, reason: "refused", code: 12, message: "unknown" } as const;
 
@@ -173,7 +174,7 @@ export class MockCluster {
   }
 
   #pd(to: string, { method, request }: PdCall): object {
-    if (to === "pd1:1" && this.#electedMs.pd !== undefined) return LOST;
+    if (to === "pd1:1" && this.#electedMs.pd !== undefined) return REFUSED;
     const header = HEADER;
     const indexOf = (key: Key): number =>
       this.#regions.findLastIndex(({ startKey }) => startKey <= key);
@@ -231,7 +232,7 @@ export class MockCluster {
   }
 
   #store(to: string, { method, request }: TikvCall): object {
-    if (to === "s1" && this.#electedMs.store !== undefined) return LOST;
+    if (to === "s1" && this.#electedMs.store !== undefined) return REFUSED;
     const { regionId, replicaRead } = (request as { readonly context: Context }).context;
     const notLeader = this.#notLeader(to, regionId);
     if (notLeader !== undefined && !replicaRead)
