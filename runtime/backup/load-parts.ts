@@ -95,8 +95,10 @@ async function acceptedLacks(
   file: ClusterFile | undefined,
   selected: readonly Chain[],
 ): Promise<readonly Lack[]> {
-  const { chain, at, mode, hasEtcdKeys } = request;
+  const { chain, at, replace, replaceRaw, hasEtcdKeys } = request;
   const [backup] = chain;
+  // Without a flag, `replace` changes no raw keys.
+  const mode = request.mode ?? (replace === true && !replaceRaw ? "transactional" : undefined);
   const hasLog = (await lastSegmentNumber(backup)) > 0;
   const parts = selected.filter((part) => hasLog && part !== chain).map(([part]) => part);
   const timestamp = at === "snapshot" ? backup.timestamp : at === "latest" ? undefined : at;

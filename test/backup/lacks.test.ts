@@ -97,6 +97,13 @@ test("its restore needs a flag, unless it ends before that data", async () => {
   assert.is((await restore(from, to, { transactional: true })).keys, 2);
 });
 
+test("--replace asks for no raw keys, unless a flag names them", async () => {
+  const flags = { prefix: "log/", addPrefix: "undone/", replace: true, at: "latest" } as const;
+  assert.match(await restoreInto(target, "log", flags), /raw keys[^]*restored 2 keys/);
+  const both = restoreInto(target, "log", { ...flags, replaceRaw: true });
+  assert.match(await messageOf(both), "lacks raw keys");
+});
+
 test("later etcd keys count where a restore would include them", async () => {
   const put = (access: PdAccess): Promise<void> => access.put(Key("/app/a"), Buffer.from("1"));
   const lack = 'the changes of etcd keys after the snapshot, such as "/app/a"';
