@@ -2,6 +2,7 @@
  * Finds the collections that lie wholly in the range of a restore. Records and entries arrive at
  * different times, so their indexes are marked from before the first write until after the last.
  */
+import { isDeepStrictEqual } from "node:util";
 import { type Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
 import { chainCursors } from "../../engine/client/backup/chain-files.ts";
@@ -73,9 +74,11 @@ export async function wholeCollections(
     const present = await readDefinitions(target, batch);
     for (const prefix of batch) {
       const [own, definition] = [present.get(prefix), saved.get(prefix)];
-      if ((own?.length ?? 0) + (parseDefinition(definition)?.length ?? 0) === 0) continue;
+      const indexes = parseDefinition(definition) ?? [];
+      if ((own?.length ?? 0) + indexes.length === 0) continue;
       // The check of the target refuses a definition that no run of this restore has stored.
-      if (own !== undefined && !request.replace && !(request.resume && isMarked(own))) continue;
+      if (own !== undefined && !request.replace && !(request.resume && isUnfinished(own, indexes)))
+        continue;
       const known = own && namesOf(own);
       spoiling.push({
         prefix,
@@ -155,8 +158,12 @@ function definedBy(key: Key): Key[] {
   return prefix !== undefined && definitionKeyOf(prefix) === key ? [prefix] : [];
 }
 
-const isMarked = (definition: Definition): boolean =>
-  definition.some((index) => index["spoiled"] !== undefined);
+/** Whether `own` has the backup's indexes in another state: marked, or built since by a program. */
+function isUnfinished(own: Definition, saved: Definition): boolean {
+  const idsOf = (indexes: Definition): unknown[] =>
+    indexes.map((index) => [index.name, index["id"]]);
+  return isDeepStrictEqual(idsOf(own), idsOf(saved)) && !isDeepStrictEqual(own, saved);
+}
 
 function checkCount(count: number): void {
   if (count > MAX_COLLECTIONS)

@@ -86,6 +86,18 @@ test("all indexes refuse calls until the restore is complete, also those without
   await assertExact(client);
 });
 
+test("--resume goes on after a program has built the marked indexes, and marks them again", async () => {
+  const pd = await start();
+  const client = clientOf(pd);
+  await interrupted(pd, 3, false);
+  for (const { indexes } of [items, users]) await indexes.byName.build(client);
+  assert.is(await users.indexes.byName.count(client), 0);
+  await interrupted(pd, 3, false);
+  assert.match(await messageOf(users.indexes.byName.count(client)), MARKED);
+  assert.match(await restoreInto(pd, "full", { resume: true, verify: true }), "verified");
+  await assertExact(client);
+});
+
 test("--replace marks all collections of its range, also one that the backup lacks", async () => {
   const client = clientOf(target);
   await items.clear(client);
