@@ -16,10 +16,10 @@ import {
   type PlacementCounts,
   type PlacementState,
   type ResourceGroup,
+  RESTORES_PREFIX,
 } from "../../runtime/backup/cluster-file.ts";
 import type { PdAccess } from "./pd-access.ts";
 import { plural } from "./progress.ts";
-import { RESTORES_PREFIX } from "./restore-records.ts";
 import { clusterInfo, keyspacesOf } from "../../engine/client/backup/pd-calls.ts";
 import type { Run } from "../../engine/client/backup/ports.ts";
 import type { KeyValue } from "../../engine/protocol/gen/mvccpb.ts";

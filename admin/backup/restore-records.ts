@@ -4,12 +4,11 @@
  * complete, whichever backup that has used.
  */
 import { createHash } from "node:crypto";
-import { EMPTY_KEY, hex, Key, keyFromBytes, prefixEnd } from "../../engine/base/bytes.ts";
+import { EMPTY_KEY, hex, type Key, keyFromBytes, prefixEnd } from "../../engine/base/bytes.ts";
 import type { Scope } from "../../engine/client/backup/manifest.ts";
 import { isRecord } from "../../engine/client/options.ts";
+import { RESTORES_PREFIX } from "../../runtime/backup/cluster-file.ts";
 import type { PdAccess } from "./pd-access.ts";
-
-export const RESTORES_PREFIX: Key = Key("/rutile/restores/");
 
 interface RestoreRecord extends Scope {
   readonly key: Key;

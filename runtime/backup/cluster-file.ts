@@ -3,12 +3,15 @@
  * the backup leaves out. The manifest does not name it, so release 0.2.0 restores the backup
  * without it.
  */
+import { hex, Key } from "../../engine/base/bytes.ts";
 import type { Stored } from "../../engine/client/backup/chain.ts";
 import { damaged, refuse } from "../../engine/client/backup/ports.ts";
 import type { PermissionsJson } from "../pd-api/permissions.ts";
 import { sha256 } from "./directory.ts";
 
 export const CLUSTER_FILE = "cluster.json";
+/** The etcd keys that record unfinished restores. They describe only their own cluster. */
+export const RESTORES_PREFIX: Key = Key("/rutile/restores/");
 const FORMAT = "rutile-backup-cluster";
 const VERSION = 1;
 const MAX_BYTES = 256 << 20;
@@ -122,7 +125,13 @@ export async function readClusterFile({ directory, id }: Stored): Promise<Cluste
       file["ruleGroups"],
       (one) => hasTexts(one, "group_id") && isListOf(one["rules"], (rule) => hasTexts(rule, "id")),
     );
-  return isValid ? (file as unknown as ClusterFile) : fail("has an invalid field");
+  return isValid ? withoutRestores(file as unknown as ClusterFile) : fail("has an invalid field");
+}
+
+/** Release 0.14.0 saves those records like any etcd key. */
+function withoutRestores(file: ClusterFile): ClusterFile {
+  const etcdKeys = file.etcdKeys?.filter(({ key }) => !key.startsWith(hex(RESTORES_PREFIX)));
+  return etcdKeys === undefined ? file : { ...file, etcdKeys };
 }
 
 function parseObject(bytes: Uint8Array): Record<string, unknown> | undefined {

@@ -4,9 +4,10 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { withRun } from "../../admin/backup/host.ts";
 import { health } from "../../admin/ctl/live/health.ts";
-import { EMPTY_KEY } from "../../engine/base/bytes.ts";
+import { EMPTY_KEY, hex, Key } from "../../engine/base/bytes.ts";
 import { openChain } from "../../engine/client/backup/chain.ts";
 import { DEFAULT_SIZES, type Progress } from "../../engine/client/backup/ports.ts";
+import { NO_PLACEMENT, writeClusterFile } from "../../runtime/backup/cluster-file.ts";
 import { restoreWithMarks } from "../../runtime/backup/cut-collections.ts";
 import { BackupDirectory, sha256 } from "../../runtime/backup/directory.ts";
 import { codecs, collection, connectTxn, type TxnClient } from "../../runtime/client/index.ts";
@@ -147,6 +148,17 @@ test("health reports a restore until its range is restored, or it is abandoned",
   assert.match(await messageOf(restoreInto(target, "full", { abandon: true })), "no restore of");
   await restoreInto(target, "large", { abandon: true });
   assert.not.match(await report(), "has not finished");
+});
+
+test("the record of a restore that release 0.14.0 has saved is not restored", async () => {
+  await backUp(source, "older", { prefix: "nothing" });
+  const [backup] = await openChain(new BackupDirectory(join(root, "older")), [], sha256);
+  const etcdKeys = ["/app/a", "/rutile/restores/a"].map((key) => ({
+    key: hex(Key(key)),
+    value: "31",
+  }));
+  await writeClusterFile(backup, { ...NO_PLACEMENT, etcdKeys, leftOut: [] });
+  assert.match(await restoreInto(target, "older", { placement: true }), "; 1 etcd key");
 });
 
 test.run();
