@@ -152,8 +152,9 @@ function numberOf(text: string, keeps: (value: unknown) => boolean, reading: Jso
   const number = Number(text);
   const takesNumber = keeps(number);
   if (INTEGER.exec(text)?.[1] !== text) {
-    const wantsBigint = !takesNumber && Number.isInteger(number) && keeps(BigInt(number));
-    return wantsBigint ? exactInteger(text) : exactNumber(text, reading);
+    const wantsDigits =
+      !takesNumber && Number.isInteger(number) && [BigInt(number), text].some(keeps);
+    return wantsDigits ? exactInteger(text) : exactNumber(text, reading);
   }
   const big = BigInt(text);
   if (takesNumber !== keeps(big)) return takesNumber ? exactNumber(text, reading) : big;

@@ -208,6 +208,25 @@ test("a schema that coerces changes no null and no text of JSON", async () => {
   );
 });
 
+test("a schema that coerces makes no integer of other text, and no text of an object", async () => {
+  const coerced = of("big: z.coerce.bigint().optional(), s: z.coerce.string().optional()");
+  const fields = [
+    '"big":""',
+    '"big":"0x10"',
+    '"big":[]',
+    '"s":{"a":1}',
+    '"s":{"$date":"2026-03-01T10:00:00.123Z"}',
+    '"s":1500000000123456768.0',
+  ];
+  const lines = fields.map((field, id) => `{"id":${id},${field}}`);
+  await coerced.refuses(
+    saved(lines.join("\n")),
+    "",
+    /would be stored as "\[object Object\]".*6 bad lines/s,
+  );
+  same(await coerced.values(saved('{"id":1,"big":"16"}'), ""), [{ big: 16n }]);
+});
+
 test("a number keeps its digits, or is refused", async () => {
   const id = "1500000000123456800";
   const numbers = of(

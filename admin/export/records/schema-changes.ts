@@ -13,6 +13,7 @@ const COERCIONS: readonly (readonly [CellType, (given: string) => unknown])[] = 
   ["number", Number],
   ["boolean", Boolean],
   ["string", String],
+  ["bigint", BigInt],
 ];
 
 /** A text that the schema coerces must give what it would give as a cell of CSV. */
@@ -30,12 +31,16 @@ export function checkChanges(schema: StandardSchema, value: unknown, reading: Re
       const advice = path.length === 1 ? `: ${renameOrSkip(name)}` : "";
       usage(`the schema has no field ${name}, and would not store it${advice}`);
     }
-    if (given !== null && typeof given !== "string") continue;
-    const [type] = COERCIONS.find(([, coerce]) => isSame(coerce(given!), stored)) ?? [];
+    if (typeof given !== "object" && typeof given !== "string") continue;
+    const type = coercionOf(given, stored);
     if (type === undefined) continue;
-    const problem = `would be stored as ${JSON.stringify(stored)}`;
+    const problem = `would be stored as ${type === "bigint" ? String(stored as bigint) : JSON.stringify(stored)}`;
     if (given === null)
-      usage(`the null in ${name} ${problem}: make the field nullable, or leave it out of the line`);
+      usage(
+        `the null in ${name} ${problem}: let the schema keep null, or leave it out of the line`,
+      );
+    if (typeof given === "object")
+      usage(`the object, list or date in ${name} ${problem}: correct the line or the field's type`);
     try {
       if (!isSame(CELL_TYPES[type](given, reading, name), stored))
         throw new BadValue(
@@ -46,4 +51,17 @@ export function checkChanges(schema: StandardSchema, value: unknown, reading: Re
       throw error instanceof BadValue ? new BadField(path, given, error) : error;
     }
   }
+}
+
+/** The type whose coercion makes `stored` of `given`, if there is one. */
+function coercionOf(given: unknown, stored: unknown): CellType | undefined {
+  const gives = (coerce: (given: string) => unknown): boolean => {
+    try {
+      return isSame(coerce(given as string), stored);
+    } catch {
+      // `BigInt` throws for most values.
+      return false;
+    }
+  };
+  return COERCIONS.find(([, coerce]) => gives(coerce))?.[0];
 }
