@@ -55,12 +55,27 @@ export interface ScannedLocks {
   readonly count: number;
   /** Whether every record could be read. */
   readonly isSound: boolean;
-  /** One lock of each asynchronous commit that had expired at `abandonedAt`. */
+  /**
+   * One lock of each asynchronous commit that had expired at `abandonedAt`. Its `secondaries` are
+   * all other keys of the commit that the scan has seen.
+   */
   readonly abandoned: readonly LockInfo[];
 }
 
 /** For one scan. The next round finds the others. */
 const MAX_ABANDONED = 64;
+
+/** A lock and all known keys of its commit, by start timestamp and primary key. */
+type Abandoned = Map<string, { readonly info: LockInfo; readonly keys: Set<Key> }>;
+
+function addAbandoned(found: Abandoned, lock: Lock, user: Key | undefined): void {
+  const name = `${lock.startTs} ${lock.primary}`;
+  if (user === undefined || (!found.has(name) && found.size >= MAX_ABANDONED)) return;
+  const commit = found.get(name) ?? { info: lockInfoOf(lock, user), keys: new Set() };
+  found.set(name, commit);
+  for (const key of [user, ...(lock.secondaries ?? [])])
+    if (key !== commit.info.key) commit.keys.add(key);
+}
 
 /** The minimum of `ts` and the bounds of the first `limit` stored locks in `range`. */
 export function boundInData(
@@ -71,22 +86,23 @@ export function boundInData(
   abandonedAt: Timestamp,
 ): ScannedLocks {
   const reader = new MvccReader(view);
-  const abandoned: LockInfo[] = [];
+  const found: Abandoned = new Map();
   let bound = ts;
   let count = 0;
   let next: Key | undefined;
   for (const { key, lock } of scanLocks(reader, range, () => true)) {
     if (changes(lock)) bound = lesser(bound, boundOf(lock));
-    if (lock.secondaries !== undefined && isExpired(lock, abandonedAt)) {
-      const isKnown = abandoned.some(({ lockVersion }) => lockVersion === lock.startTs);
-      const user = isKnown || abandoned.length >= MAX_ABANDONED ? undefined : decodeKey(key);
-      if (user !== undefined) abandoned.push(lockInfoOf(lock, user));
-    }
+    if (lock.secondaries !== undefined && isExpired(lock, abandonedAt))
+      addAbandoned(found, lock, decodeKey(key));
     count += 1;
     if (count < limit) continue;
     next = keyAfter(key);
     break;
   }
+  const abandoned = [...found.values()].map(({ info, keys }) => ({
+    ...info,
+    secondaries: [...keys],
+  }));
   return { bound, next, count, isSound: reader.damage === undefined, abandoned };
 }
 

@@ -14,18 +14,54 @@ import { SecurePlayground } from "./secure-playground.ts";
 const test = suite("cluster/expired-commits");
 
 const playground = new SecurePlayground();
-afterRun(() => playground.remove());
+const clock = new MonotonicClock();
+const transports: GrpcTransport[] = [];
 
-/** The first key is the primary. The others lie in another region. */
-async function prewrite(cluster: Cluster, keys: readonly Key[], written: number): Promise<bigint> {
-  const startVersion = await cluster.placement.timestamp(backoffOf(cluster));
+async function start(): Promise<readonly [Cluster, Cluster]> {
+  await playground.start(["--secure", "--keyspace=shop"]);
+  await playground.addTenant("erin", "write", "shop", "own/");
+  await playground.addTenant("frank", "write", "shop", "peer/");
+  await playground.split("shop", ["own/m"]);
+  return [clusterOf("erin"), clusterOf("frank")];
+}
+
+function clusterOf(user: string): Cluster {
+  const transport = new GrpcTransport(playground.tls(user));
+  transports.push(transport);
+  const ports = { transport, clock, random: chance, log: undefined };
+  return new Cluster(ports, [playground.pd], "transactional", "shop");
+}
+
+let started: ReturnType<typeof start> | undefined;
+const tenants = (): ReturnType<typeof start> => (started ??= start());
+afterRun(() => {
+  for (const transport of transports) transport.close();
+  clock.close();
+  return playground.remove();
+});
+
+const now = (cluster: Cluster): Promise<bigint> => cluster.placement.timestamp(backoffOf(cluster));
+/** The first key is the primary. The others lie in another region, as do all of `peer/`. */
+const keysOf = (name: string, prefix = "own"): readonly Key[] =>
+  ["a", "y", "z"].map((side) => Key(`${prefix}/${side}/${name}`));
+
+interface Commit {
+  readonly keys: readonly Key[];
+  /** How many keys are prewritten; all by default. */
+  readonly written?: number;
+  readonly startVersion?: bigint;
+  readonly lockTtl?: number;
+}
+
+async function prewrite(cluster: Cluster, commit: Commit): Promise<bigint> {
+  const { keys, written, startVersion = await now(cluster), lockTtl = 1 } = commit;
   for (const key of keys.slice(0, written)) {
     const { errors } = await send(cluster, key, "KvPrewrite", {
       mutations: [Mutation.make({ key, value: keyToBytes(key) })],
       primaryLock: keys[0]!,
       secondaries: key === keys[0] ? keys.slice(1) : [],
       startVersion,
-      lockTtl: 1,
+      lockTtl,
       useAsyncCommit: true,
     });
     if (errors[0] !== undefined) throw keyFailure(errors[0]);
@@ -33,37 +69,45 @@ async function prewrite(cluster: Cluster, keys: readonly Key[], written: number)
   return startVersion;
 }
 
-async function expectFinished(cluster: Cluster, name: string, written: number): Promise<void> {
-  const keys = ["a", "y", "z"].map((side) => Key(`own/${side}/${name}`));
-  const [primaryKey, lockTs] = [keys[0]!, await prewrite(cluster, keys, written)];
-  const now = (): Promise<bigint> => cluster.placement.timestamp(backoffOf(cluster));
-  const read = async (key: Key) => send(cluster, key, "KvGet", { key, version: await now() });
+async function statesOf(cluster: Cluster, keys: readonly Key[]): Promise<string> {
+  const version = await now(cluster);
+  const replies = await Promise.all(
+    keys.map((key) => send(cluster, key, "KvGet", { key, version })),
+  );
+  return replies.map((got) => (got.error ? "locked" : got.notFound ? "missing" : "stored")).join();
+}
+
+/** Asks the primary key as a client does that resolves nothing, until no key is locked. */
+async function finished(cluster: Cluster, keys: readonly Key[], lockTs: bigint): Promise<string> {
+  const primaryKey = keys[0]!;
   await eventually("the store has resolved all locks", async () => {
-    await send(cluster, primaryKey, "KvCheckTxnStatus", {
-      primaryKey,
-      lockTs,
-      currentTs: await now(),
-    });
-    return (await Promise.all(keys.map(read))).every(({ error }) => error === undefined);
+    const currentTs = await now(cluster);
+    await send(cluster, primaryKey, "KvCheckTxnStatus", { primaryKey, lockTs, currentTs });
+    return !(await statesOf(cluster, keys)).includes("locked");
   });
-  for (const key of keys) assert.is((await read(key)).notFound, written < keys.length);
+  return statesOf(cluster, keys);
+}
+
+const [STORED, MISSING] = ["stored,stored,stored", "missing,missing,missing"];
+
+async function outcomeOf(cluster: Cluster, commit: Commit): Promise<string> {
+  return finished(cluster, commit.keys, await prewrite(cluster, commit));
 }
 
 test("a whole commit is committed, a partial one is rolled back, and none names foreign keys", async () => {
-  await playground.start(["--secure", "--keyspace=shop"]);
-  await playground.addTenant("erin", "write", "shop", "own/");
-  await playground.split("shop", ["own/m"]);
-  const [transport, clock] = [new GrpcTransport(playground.tls("erin")), new MonotonicClock()];
-  const ports = { transport, clock, random: chance, log: undefined };
-  const cluster = new Cluster(ports, [playground.pd], "transactional", "shop");
-  try {
-    await expectFinished(cluster, "whole", 3);
-    await expectFinished(cluster, "partial", 2);
-    await rejects(prewrite(cluster, [Key("own/a"), Key("foreign")], 1), /permission denied/);
-  } finally {
-    transport.close();
-    clock.close();
-  }
+  const [erin] = await tenants();
+  assert.is(await outcomeOf(erin, { keys: keysOf("whole") }), STORED);
+  assert.is(await outcomeOf(erin, { keys: keysOf("partial"), written: 2 }), MISSING);
+  const keys = [Key("own/a"), Key("foreign")];
+  await rejects(prewrite(erin, { keys, written: 1 }), /permission denied/);
+});
+
+test("another user's commit with the same start timestamp keeps its locks and its outcome", async () => {
+  const [erin, frank] = await tenants();
+  const keys = keysOf("twin", "peer");
+  const startVersion = await prewrite(frank, { keys, written: 2 });
+  assert.is(await outcomeOf(erin, { keys: keysOf("twin"), startVersion }), STORED);
+  assert.is(await finished(frank, keys, startVersion), MISSING);
 });
 
 test.run();

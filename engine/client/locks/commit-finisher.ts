@@ -10,7 +10,7 @@ import type { LockInfo } from "../../protocol/gen/kvrpcpb.ts";
 import { Backoff } from "../calls/backoff.ts";
 import { ClientError } from "../errors.ts";
 import type { Cluster } from "../routing/cluster.ts";
-import { LARGE, LockResolver } from "./resolver.ts";
+import { LockResolver } from "./resolver.ts";
 
 /** Beyond this a lock is ignored. The store names it again for as long as it stays. */
 export const MAX_FINISHING = 256;
@@ -19,7 +19,6 @@ const TIME_LIMIT_MS = 20_000;
 
 export class CommitFinisher {
   readonly #cluster: Cluster;
-  readonly #resolver: LockResolver;
   readonly #failed: (error: ClientError) => void;
   /** The locks in progress, by start timestamp and key. */
   readonly #running = new Set<string>();
@@ -27,22 +26,24 @@ export class CommitFinisher {
   /** `cluster` must use transactional keys, and no keyspace. */
   constructor(cluster: Cluster, failed: (error: ClientError) => void) {
     this.#cluster = cluster;
-    this.#resolver = new LockResolver(cluster);
     this.#failed = failed;
   }
 
   /**
-   * Unless the transaction of `lock` is alive, this commits or rolls back its locks in the region
-   * of `lock`. A primary lock lists the other keys, so then it covers all regions.
+   * Unless the transaction of `lock` is alive, this commits or rolls back `lock` and its
+   * `secondaries`, which may be any other keys with the same primary key.
+   *
+   * Each user chooses its own start timestamps, so one does not identify a transaction. That is why
+   * every request names its keys, and no status is remembered for another lock.
    */
   async finish(lock: LockInfo): Promise<void> {
     const name = `${lock.lockVersion} ${lock.key}`;
     if (this.#running.has(name) || this.#running.size >= MAX_FINISHING) return;
     this.#running.add(name);
-    const locks = [lock.key, ...lock.secondaries].map((key) => ({ ...lock, key, txnSize: LARGE }));
+    const locks = [lock.key, ...lock.secondaries].map((key) => ({ ...lock, key, txnSize: 0n }));
     try {
       const backoff = new Backoff(this.#cluster.ports, TIME_LIMIT_MS, undefined);
-      await this.#resolver.resolve(backoff, locks, ZERO_TIMESTAMP);
+      await new LockResolver(this.#cluster).resolve(backoff, locks, ZERO_TIMESTAMP);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       this.#failed(error);

@@ -29,7 +29,7 @@ import { sendAll } from "../routing/batches.ts";
 /** Size of the status cache: a transaction with many locks is asked about once. */
 const REMEMBERED = 2048;
 /** From this many keys on, all of a transaction's locks in a region are resolved at once. */
-export const LARGE = 16n;
+const LARGE = 16n;
 
 /** The status of a transaction. */
 type TxnStatus =
