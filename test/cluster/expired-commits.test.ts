@@ -110,4 +110,9 @@ test("another user's commit with the same start timestamp keeps its locks and it
   assert.is(await finished(frank, keys, startVersion), MISSING);
 });
 
+test("a whole commit is committed although its locks have a TTL of 0", async () => {
+  const [erin] = await tenants();
+  assert.is(await outcomeOf(erin, { keys: keysOf("no ttl"), lockTtl: 0 }), STORED);
+});
+
 test.run();

@@ -239,8 +239,10 @@ export class LockResolver {
       if (response.error !== undefined) throw keyFailure(response.error);
       const { lockTtl, commitVersion, lockInfo, action } = response;
       if (commitVersion > 0n) return { type: "committed", commitTs: commitVersion as Timestamp };
-      if (lockTtl === 0 && !isFinal(action)) remember(this.#expired, nameOf(lock), now);
-      if (lockTtl === 0) return { type: isFinal(action) ? "rolled_back" : "unwritten" };
+      // A lock that is still there may have a TTL of 0.
+      const isGone = lockTtl === 0 && lockInfo === undefined;
+      if (isGone && !isFinal(action)) remember(this.#expired, nameOf(lock), now);
+      if (isGone) return { type: isFinal(action) ? "rolled_back" : "unwritten" };
       if (lockInfo?.useAsyncCommit === true && isExpired(lockInfo, currentTs)) {
         const status = await this.#askSecondaries(backoff, lockInfo);
         if (status !== undefined) return status;
