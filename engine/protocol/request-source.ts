@@ -1,8 +1,11 @@
-/** Marks the scans of backups, which stores run with what clients leave. */
+/** The values of `request_source` in a context that change what a store does. */
 import type { TikvCall } from "./services.ts";
 
-/** The `request_source` in their context. */
+/** Marks the scans of backups, which stores run with what clients leave. */
 export const BACKUP_SOURCE = "backup";
+
+/** Marks the `CheckSecondaryLocks` of a store that finishes an expired asynchronous commit. */
+export const FINISHER_SOURCE = "finisher";
 
 export const isBackupScan = ({ method, request }: TikvCall): boolean =>
   (method === "KvScan" && request.file !== undefined) ||

@@ -5,6 +5,7 @@ import { Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { keyFailure } from "../../engine/client/locks/key-errors.ts";
 import { Cluster } from "../../engine/client/routing/cluster.ts";
 import { Mutation } from "../../engine/protocol/gen/kvrpcpb.ts";
+import { FINISHER_SOURCE } from "../../engine/protocol/request-source.ts";
 import { chance, GrpcTransport, MonotonicClock } from "../../runtime/client/transport.ts";
 import { backoffOf, send } from "../../sim/workloads/calls.ts";
 import { afterRun, suite } from "../harness.ts";
@@ -113,6 +114,24 @@ test("another user's commit with the same start timestamp keeps its locks and it
 test("a whole commit is committed although its locks have a TTL of 0", async () => {
   const [erin] = await tenants();
   assert.is(await outcomeOf(erin, { keys: keysOf("no ttl"), lockTtl: 0 }), STORED);
+});
+
+test("once a store has counted a key for the commit, its rollback follows the primary key", async () => {
+  const [erin] = await tenants();
+  // It sends the store's first request, and then stalls.
+  const ports = { ...erin.ports, requestSource: FINISHER_SOURCE };
+  const finisher = new Cluster(ports, [playground.pd], "transactional", "shop");
+  for (const isPrimaryFirst of [false, true]) {
+    const keys = keysOf(`counted ${isPrimaryFirst}`);
+    const [primary, others] = [keys.slice(0, 1), keys.slice(1)];
+    const startVersion = await prewrite(erin, { keys });
+    const rollBack = (some: readonly Key[]) =>
+      send(erin, some[0]!, "KvBatchRollback", { keys: some, startVersion });
+    await send(finisher, others[0]!, "KvCheckSecondaryLocks", { keys: others, startVersion });
+    if (isPrimaryFirst) assert.is((await rollBack(primary)).error, undefined);
+    assert.is((await rollBack(others)).error === undefined, isPrimaryFirst);
+    assert.is(await statesOf(erin, keys), isPrimaryFirst ? MISSING : STORED);
+  }
 });
 
 test.run();

@@ -7,6 +7,7 @@
  */
 import { ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import type { LockInfo } from "../../protocol/gen/kvrpcpb.ts";
+import { FINISHER_SOURCE } from "../../protocol/request-source.ts";
 import { Backoff } from "../calls/backoff.ts";
 import { ClientError } from "../errors.ts";
 import type { Cluster } from "../routing/cluster.ts";
@@ -43,7 +44,11 @@ export class CommitFinisher {
     const locks = [lock.key, ...lock.secondaries].map((key) => ({ ...lock, key, txnSize: 0n }));
     try {
       const backoff = new Backoff(this.#cluster.ports, TIME_LIMIT_MS, undefined);
-      await new LockResolver(this.#cluster).resolve(backoff, locks, ZERO_TIMESTAMP);
+      await new LockResolver(this.#cluster, FINISHER_SOURCE).resolve(
+        backoff,
+        locks,
+        ZERO_TIMESTAMP,
+      );
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       this.#failed(error);

@@ -79,14 +79,17 @@ const BEHIND_MS = 20_000;
 
 export class LockResolver {
   readonly #cluster: Cluster;
+  readonly #checkSource: string | undefined;
   readonly #statuses = new Map<bigint, Ended>();
   /** When pessimistic transactions were found expired, by `nameOf` their locks. */
   readonly #expired = new Map<string, Timestamp>();
   /** Transactions whose locks are being resolved in the background. */
   readonly #behind = new Set<bigint>();
 
-  constructor(cluster: Cluster) {
+  /** `checkSource` replaces the `request_source` of its checks of secondary keys. */
+  constructor(cluster: Cluster, checkSource?: string) {
     this.#cluster = cluster;
+    this.#checkSource = checkSource;
   }
 
   /**
@@ -261,7 +264,11 @@ export class LockResolver {
     const { secondaries, lockVersion: startVersion } = primary;
     const responses = await sendAll(this.#cluster, backoff, secondaries, (context, keys) => ({
       method: "KvCheckSecondaryLocks",
-      request: CheckSecondaryLocksRequest.make({ context, keys, startVersion }),
+      request: CheckSecondaryLocksRequest.make({
+        context: { ...context, requestSource: this.#checkSource ?? context.requestSource },
+        keys,
+        startVersion,
+      }),
     }));
     let commitTs = primary.minCommitTs as Timestamp;
     let found = 0;

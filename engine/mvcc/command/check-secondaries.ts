@@ -11,12 +11,14 @@ import {
   CheckSecondaryLocksResponse,
   LockInfo,
 } from "../../protocol/gen/kvrpcpb.ts";
+import { FINISHER_SOURCE } from "../../protocol/request-source.ts";
 import type { KvView } from "../../storage/view.ts";
 import { type Evaluation, type Work, evaluate } from "../evaluation.ts";
 import { txnStatusOf } from "../key/txn-status.ts";
 import { collapse, dropPessimisticLock, leaveProtectedRollback } from "../key/rollback.ts";
 import { encodeKey } from "../keys.ts";
 import { done, refused } from "../outcome.ts";
+import { asCounted, isCounted } from "../record/lock.ts";
 import { lockInfoOf } from "../refusal.ts";
 import { checkTimestamps } from "./request.ts";
 import { REFUSE } from "./refuse.ts";
@@ -48,8 +50,15 @@ export const checkSecondaries = (
       if (status.type === "rolled_back") return done(rolledBack(work, key, startVersion, traits));
       locks.push(status.info);
     }
+    if (request.context?.requestSource === FINISHER_SOURCE)
+      for (const key of keys) markCounted(work, encodeKey(key), startVersion);
     return done(CheckSecondaryLocksResponse.make({ locks }));
   });
+
+function markCounted({ reader, draft }: Work, key: Key, startTs: bigint): void {
+  const lock = reader.lockFor(key, startTs);
+  if (lock?.secondaries !== undefined && !isCounted(lock)) draft.putLock(key, asCounted(lock));
+}
 
 /**
  * A response without locks or commit ts means "rolled back". A client that overlooks it is shown a

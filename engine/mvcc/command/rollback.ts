@@ -17,7 +17,7 @@ import { type Evaluation, type Work, evaluate } from "../evaluation.ts";
 import { isExpired, rollbackKey } from "../key/rollback.ts";
 import { encodeKey } from "../keys.ts";
 import { done, refused } from "../outcome.ts";
-import type { Lock } from "../record/lock.ts";
+import { isCounted, type Lock } from "../record/lock.ts";
 import { lockInfoOf } from "../refusal.ts";
 import { checkTimestamps } from "./request.ts";
 import { REFUSE } from "./refuse.ts";
@@ -43,13 +43,17 @@ export const batchRollback = (
     const bad = checkTimestamps({ start_version: startVersion });
     if (bad !== undefined) return refused(bad);
     const startTs = Timestamp(startVersion);
-    const named = traits.rollsBackUnchecked ? new Set(keys) : undefined;
+    const all = new Set(keys);
+    const named = traits.rollsBackUnchecked ? all : undefined;
     for (const key of keys) {
       const info = named && undecidedLock(work, key, startTs, named);
       if (info !== undefined) {
         work.draft.protection = "rollsBackUnchecked";
         return refused({ type: "locked", info });
       }
+      work.draft.unfinished = countedLock(work, key, startTs, all);
+      if (work.draft.unfinished !== undefined)
+        return refused({ type: "invalid_request", detail: UNDECIDED });
       // The locks in other regions are resolved by the record of their primary key.
       const outcome = rollbackKey(work, key, startTs, ZERO_TIMESTAMP, named !== undefined);
       if (!outcome.ok) return outcome;
@@ -71,6 +75,26 @@ function undecidedLock(
   if (lock?.startTs !== startTs || lock.type === "pessimistic" || named.has(lock.primary))
     return undefined;
   return lockInfoOf({ ...lock, ttlMs: 0 }, user);
+}
+
+/**
+ * A lock that `isCounted` must follow its primary key, whatever the client. Unless `named` has that
+ * key, the store resolves the request's locks by it, while the client repeats its call.
+ */
+function countedLock(
+  { reader }: Work,
+  user: Key,
+  startTs: Timestamp,
+  named: ReadonlySet<Key>,
+): LockInfo | undefined {
+  const lock = reader.lockFor(encodeKey(user), startTs);
+  if (lock?.startTs !== startTs || !isCounted(lock) || named.has(lock.primary)) return undefined;
+  const secondaries = [...named].filter((key) => {
+    const other = reader.lockFor(encodeKey(key), startTs);
+    const isOwn = other?.startTs === startTs && other.primary === lock.primary;
+    return key !== user && isOwn && isCounted(other);
+  });
+  return { ...lockInfoOf(lock, user), secondaries };
 }
 
 export const keysOfCleanup = (request: CleanupRequest): readonly Key[] => [encodeKey(request.key)];

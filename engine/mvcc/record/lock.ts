@@ -52,7 +52,10 @@ export interface Lock {
   readonly minCommitTs: Timestamp;
   /** Set for async commit: all other keys in the primary lock, and empty in a secondary lock. */
   readonly secondaries: readonly Key[] | undefined;
-  /** The start ts of each protected rollback that this lock's commit record must preserve. */
+  /**
+   * The start ts of each protected rollback that this lock's commit record must preserve. The
+   * lock's own start ts, which is never its commit ts, is the mark of `isCounted`.
+   */
   readonly rollbackTs: readonly Timestamp[];
   readonly lastChange: LastChange;
   readonly txnSource: bigint;
@@ -240,3 +243,14 @@ function readMany<T>(from: FieldReader, read: () => T): readonly T[] {
   for (let rest = from.count(); rest > 0 && from.failedAt === undefined; rest--) items.push(read());
   return items;
 }
+
+/**
+ * Whether a store has seen this secondary lock while it finished the asynchronous commit. It may
+ * commit the primary key at any time since, so only that key can still roll the transaction back.
+ */
+export const isCounted = (lock: Lock): boolean => lock.rollbackTs.includes(lock.startTs);
+
+export const asCounted = (lock: Lock): Lock => ({
+  ...lock,
+  rollbackTs: [...lock.rollbackTs, lock.startTs],
+});

@@ -101,13 +101,16 @@ export async function unmetCommit(story: Story, random: Random): Promise<void> {
  */
 export async function racingRollback(story: Story, random: Random): Promise<void> {
   const { stage, first, last, startVersion } = story;
-  await abandon(story, true, pick(random, [2n, 100n]));
-  const python = stage.clusterOf(PYTHON);
+  const [txnSize, owner] = pick(random, [
+    [2n, stage.cluster],
+    [100n, stage.clusterOf(PYTHON)],
+  ] as const);
+  await abandon(story, true, txnSize);
   const rollBack = async (key: typeof first, afterMs: number): Promise<void> => {
-    await python.ports.clock.sleep(afterMs, undefined);
-    const { error } = await send(python, key, "KvBatchRollback", { keys: [key], startVersion });
+    await owner.ports.clock.sleep(afterMs, undefined);
+    const { error } = await send(owner, key, "KvBatchRollback", { keys: [key], startVersion });
     if (error?.locked === undefined) return;
-    const status = await send(python, first, "KvCleanup", { key: first, startVersion });
+    const status = await send(owner, first, "KvCleanup", { key: first, startVersion });
     if (status.error === undefined) await story.resolve(key, status.commitVersion);
   };
   const afterMs = (): number => pick(random, [0, 1, 2, 3, 5, 8, 13, 21]);
