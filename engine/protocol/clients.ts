@@ -165,9 +165,10 @@ const CLIENTS: readonly Row[] = [
     habits: HABITS_SINCE_0_4,
   },
   // Also Python, which contains it, and the revisions from August 2024 to January 2026.
+  // No release or known fork puts a name before tonic's, so a program with one scans rightly.
   {
     name: "rust-0.3",
-    agent: /\btonic\/0\.(\d|10)\./,
+    agent: /\btonic\/0\.(\d|10)\.|\stonic\//,
     traits: { ...RUST_OF_EITHER_LOOP, continuesOpenScans: true },
     habits: HABITS_SINCE_0_3,
   },

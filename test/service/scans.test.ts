@@ -130,6 +130,11 @@ test("a scan without an end goes region by region for Python, and fails for a fo
   assert.match(scan(FORK, 2, {}, { kvs: pairsOf("ab") }), /give the range an end/);
 });
 
+test("a program that puts its name before tonic's scans without an end as Python does", () => {
+  const { traits } = recognizeClient({ "user-agent": "shop/1.0 tonic/0.14.2" });
+  assert.is(scan(traits, 2, {}, { kvs: pairsOf("ab") }), "ab");
+});
+
 test("at a border, Rust's scan without an end fails only if a correct client may have its keys", () => {
   const [found, last] = [{ kvs: pairsOf("ab") }, stateOf(Key("a"), Key(""))];
   assert.match(scan(RUST, 2, {}, found, last), /might repeat keys.*give the range an end/);

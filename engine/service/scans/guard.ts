@@ -7,9 +7,8 @@
  *
  * The invariants:
  *
- * 1. No client gets a key twice. A reply has the keys of other regions only if it reaches the
- * limit,
- *    the client's old route covers them, or the request that would fetch them again is refused.
+ * 1. No client gets a key twice. A reply has the keys of other regions only if it is full, the
+ *    client's old route covers them, or the request that would fetch them again is refused.
  * 2. A client that ignores region errors gets one only beside all the keys that it has asked for.
  *    Otherwise its scan ends with a gRPC status.
  * 3. A client that misreads the last region gets no reply from it on which that would matter. The
