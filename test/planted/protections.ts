@@ -180,4 +180,11 @@ export const PROTECTION_BUGS: readonly PlantedBug[] = [
     "{ kvs, regionError: staleCommand() }",
     "{ kvs }",
   ),
+  bug(
+    "J34",
+    "a client without traits rolls back a key that a store has counted for the commit",
+    "mvcc/command/rollback",
+    "!isCounted(lock) ||",
+    "!isCounted(lock) || startTs > 0n ||",
+  ),
 ];
