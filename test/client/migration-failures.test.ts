@@ -51,6 +51,7 @@ test("the plan finds a record that can be read but not rewritten", () =>
     const value = types.value.extend({ at: z.any() });
     for (const more of [
       { migrations },
+      { value, migrations: { 2: (old: any) => ({ ...old, at: "x".repeat(9 << 20) }) } },
       { value, migrations: { 2: (old: any) => ({ ...old, at: new WeakMap() }) } },
     ]) {
       const next = collection("long", {
@@ -170,6 +171,41 @@ test("a failure leaves the indexes that it was to rebuild, and those that anothe
     await failure(migrate(client, next, { onPlan }), "exists", /the running release can write$/);
     for (const users of [rebuilt, next[1]])
       await failure(users.put(client, [1], { mail: "a" }), "exists", /has the same value/);
+  }));
+
+test("a failure also takes back what an interrupted migration has built", () =>
+  cluster.run(async (client) => {
+    const running = await filled(client, "repeated", ["a"]);
+    const next = collection("repeated", { ...types, indexes: { byMail, unique } });
+    const stop = new AbortController();
+    const onProgress = ({ step, index }: any) =>
+      step === "build" && index === "unique" && stop.abort();
+    await failure(migrate(client, [next], { signal: stop.signal, onProgress }), "cancelled", /./);
+    const withOne = collection("repeated", { ...types, indexes: { byMail } });
+    const onPlan = () => withOne.put(client, [1], { mail: "a" });
+    await failure(migrate(client, [next], { onPlan }), "exists", /the running release can write$/);
+    await running.put(client, [2], { mail: "b" });
+  }));
+
+test("a call that succeeds beside a failing one keeps its indexes", () =>
+  cluster.run(async (client, ports) => {
+    for (const delayMs of [0, 1500, 2300, 2800, 3500, 4500]) {
+      const prefix = `beside ${delayMs}`;
+      const running = await filled(client, prefix, ["a"]);
+      const next = collection(prefix, { ...types, indexes: { byMail, unique } });
+      const failing = migrate(client, [next], {
+        onPlan: () => running.put(client, [1], { mail: "a" }),
+      });
+      const repeat = async (): Promise<void> => {
+        await ports.clock.sleep(100 + delayMs, undefined);
+        await next.delete(client, [1]);
+        await migrate(cluster.clientOf(ports), [next]);
+      };
+      const results = await Promise.allSettled([failing, repeat()]);
+      if (results.every(({ status }) => status === "rejected"))
+        await running.put(client, [2], { mail: "b" });
+      else for (const index of Object.values(next.indexes)) assert.is(await index.count(client), 1);
+    }
   }));
 
 test("a build does not continue the entries of another function", () =>

@@ -61,6 +61,19 @@ test("after a deletion, a new inner object replaces one with unknown fields, and
     deepStrictEqual(await newer.get(client, [1]), { owner: eve, guests: [eve, bob], note: "kept" });
   }));
 
+test("a record with only inner unknown fields gets none of the record that it replaces", () =>
+  withClient(async (client) => {
+    const [older, newer] = releases(z.object({ owner: person }));
+    await newer.put(client, [1], { owner: ada });
+    await newer.put(client, [2], { owner: bob, isAdmin: true });
+    const read = await older.get(client, [1]);
+    for (const moved of [read, { ...read }])
+      await rejects(older.put(client, [2], moved), /would get the stored field "isAdmin"/);
+    await older.delete(client, [2]);
+    await older.put(client, [2], read);
+    deepStrictEqual(await newer.get(client, [2]), { owner: ada });
+  }));
+
 test("an object that the schema shares between reads gets no fields of one of them", () =>
   withClient(async (client) => {
     const nobody = { name: "" };
@@ -173,7 +186,11 @@ test("a program stores what it would store if it knew all fields, or is refused"
         const now = JSON.parse(JSON.stringify(await newer.batchGet(client, [[0], [1]])));
         const before = JSON.parse(JSON.stringify(stored));
         if (failure === undefined) accepted += 1;
-        else match(failure.message, /it is unclear what becomes of|two records would have/);
+        else
+          match(
+            failure.message,
+            /it is unclear what becomes of|two records would have|would get the stored/,
+          );
         deepStrictEqual(now, failure === undefined ? run(before) : before);
         if (hidden.every(Boolean) && steps.every(({ copy }) => copy !== "fresh"))
           equal(failure, undefined);

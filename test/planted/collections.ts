@@ -236,9 +236,9 @@ export const COLLECTION_BUGS: readonly PlantedBug[] = [
   bug(
     "IX53",
     "a failed migration keeps its new indexes",
-    "migration.ts",
-    "if (steps.length === 0) return;",
-    "if (steps.length >= 0) return;",
+    "take-back.ts",
+    "if (stored?.provisional !== undefined) found",
+    "if (stored?.provisional === null) found",
   ),
   bug(
     "IX54",

@@ -36,6 +36,7 @@ import { countRecords } from "./counts.ts";
 import { compareSample } from "./samples.ts";
 import { type Prepare, SortedRuns } from "./sorted-run.ts";
 import { isComplete, type Mark, mismatchOf, newIndex, parseJson } from "./stored-index.ts";
+import type { Provisional } from "./stored-index.ts";
 import {
   CHANGED,
   digestOf,
@@ -62,29 +63,36 @@ interface Progress {
   readonly function: string;
 }
 
-/** `onWork` is called unless a concurrent build does all the work. */
+/** A migration passes `provisional`, which an index gets if this build registers it. */
 export const buildIndex = (
   client: TxnClient,
   index: IndexLayout,
   options: BuildOptions = {},
-  onWork?: () => void,
-): Promise<BuildProgress> => new Build(client, index, options).run(index, onWork);
+  provisional?: Provisional,
+): Promise<BuildProgress> => new Build(client, index, options, provisional).run(index);
 
 class Build extends IndexWork {
   readonly #onProgress: BuildOptions["onProgress"];
   readonly #counts = { records: 0, added: 0, removed: 0 };
   readonly #function: string;
+  readonly #provisional: Provisional | undefined;
   #total = 0;
   /** Undefined if the index is complete, so that the build will write little. */
   #lead: BuildLead | undefined;
 
-  constructor(client: TxnClient, index: IndexLayout, options: BuildOptions) {
+  constructor(
+    client: TxnClient,
+    index: IndexLayout,
+    options: BuildOptions,
+    provisional?: Provisional,
+  ) {
     super(client, index.collection, index.name, options);
     this.#onProgress = options.onProgress;
     this.#function = digestOf(index);
+    this.#provisional = provisional;
   }
 
-  async run(index: IndexLayout, onWork: (() => void) | undefined): Promise<BuildProgress> {
+  async run(index: IndexLayout): Promise<BuildProgress> {
     const ended = await endedMark(this.client, index, this.step);
     const registered = await this.#register(index, ended);
     const snapshot = await this.client.snapshot(undefined, this.step);
@@ -96,9 +104,8 @@ class Build extends IndexWork {
     const ofOther = await this.#takeLead(stored);
     if (ofOther !== undefined) {
       const isDone = isComplete(ofOther) && !ofOther.hasDuplicates && knowsFunction(ofOther, index);
-      return isDone ? { ...this.#counts } : await this.run(index, onWork);
+      return isDone ? { ...this.#counts } : await this.run(index);
     }
-    if (!isComplete(stored)) onWork?.();
     try {
       return await this.#finish(index, stored, ownMark, snapshot.timestamp);
     } catch (error) {
@@ -125,6 +132,8 @@ class Build extends IndexWork {
       const exact = isRepair || stored.state === "building" ? { ...old, functions: [] } : old;
       const next: StoredIndex = {
         ...withFunction(exact, index),
+        // A program that builds the index itself relies on it.
+        provisional: this.#provisional && old.provisional,
         builder: this.#lead?.without(old).builder,
         repaired: isRepair ? String(t.startTs) : old.repaired,
         hasDuplicates: count > 0 || undefined,
@@ -182,7 +191,8 @@ class Build extends IndexWork {
   ): Promise<StoredIndex> {
     const { version, records } = this.layout;
     const stored = (await this.change((old, t) => {
-      if (old === undefined || old.id === dropped) return newIndex(index, t.startTs, "building");
+      if (old === undefined || old.id === dropped)
+        return { ...newIndex(index, t.startTs, "building"), provisional: this.#provisional };
       if (old.state === "dropping") return old;
       const mismatch = mismatchOf(this.layout, old);
       if (mismatch !== undefined) throw new ClientError("refused", mismatch);
@@ -215,6 +225,7 @@ class Build extends IndexWork {
         return {
           ...newIndex(index, t.startTs, "building"),
           minVersion: version,
+          provisional: this.#provisional,
           spoiled: old.spoiled,
         };
       }))!;

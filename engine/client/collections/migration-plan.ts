@@ -8,7 +8,7 @@ import { changesEntries } from "./audit.ts";
 import { firstKey, inBatches, type Reader, stepOptions } from "./batches.ts";
 import { compareAll } from "./comparison.ts";
 import { findDuplicates } from "./duplicate-search.ts";
-import { duplicateText } from "./errors.ts";
+import { duplicateText, keyMisuse } from "./errors.ts";
 import { beforeVersion, decide, decideRepair, type Decision } from "./index-plan.ts";
 import { clusterOf } from "./leases.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
@@ -43,6 +43,8 @@ export interface Planned {
   readonly isRefused: boolean;
 }
 
+/** The default of `raftstore.raft-entry-max-size`. A program can put a larger record itself. */
+const MAX_VALUE_BYTES = 8 << 20;
 const MAX_NAMED_PROBLEMS = 20;
 const BUILDS: ReadonlySet<IndexPlan["action"]> = new Set(["build", "repair", "rebuild"]);
 
@@ -192,9 +194,13 @@ async function surveyRecords(
         const decoded = codec.decode(key, value);
         for (const index of built) index.entriesOf(key, decoded);
         if (!own.has(record) || codec.isOld?.(key, value) !== true) continue;
-        const rewritten = codec.encodeOlder
-          ? decoded
-          : codec.decode(key, codec.encode(key, decoded));
+        const bytes = codec.encodeOlder ? value : codec.encode(key, decoded);
+        if (bytes.length > MAX_VALUE_BYTES && value.length <= MAX_VALUE_BYTES)
+          throw keyMisuse(
+            keyToBytes(key),
+            `would grow to ${bytes.length} bytes, more than stores accept by default`,
+          );
+        const rewritten = codec.decode(key, bytes);
         for (const index of layout.indexes.values()) index.entriesOf(key, rewritten);
         old.push(record);
       } catch (error) {

@@ -28,6 +28,7 @@ import { ownRecords } from "./nesting.ts";
 import { putRecord } from "./records.ts";
 import { newestSnapshot } from "./relied-definitions.ts";
 import { knowsFunction, storedOf } from "./stored-index.ts";
+import { addTo, confirmIndexes, takeBack } from "./take-back.ts";
 import { internalsOf } from "./targets.ts";
 import type { BuildOptions } from "./types.ts";
 import { writerOf } from "./writer.ts";
@@ -37,6 +38,10 @@ const MAX_JOINS = 4;
 
 /** How long a rewrite leaves the records to a concurrent one, before it catches up. */
 const YIELD_MS = 500;
+
+const HALF_REWRITTEN =
+  "The indexes are built, and some records may be rewritten, so only a release with these " +
+  "declarations works. Repeat the migration";
 
 /** One index of a plan. */
 interface Step extends IndexPlan {
@@ -65,7 +70,11 @@ export async function migrateCollections(
   await buildAll(client, steps, options);
   for (const step of steps) if (step.action === "drop") await dropStored(client, step, options);
   for (const { layout, plan } of all)
-    if (plan.rewrites) await rewriteRecords(client, layout, plan.oldRecords, options);
+    if (plan.rewrites)
+      await rewriteRecords(client, layout, plan.oldRecords, options).catch((error: unknown) => {
+        if (error instanceof ClientError) addTo(error, HALF_REWRITTEN);
+        throw error;
+      });
   return plans;
 }
 
@@ -91,61 +100,25 @@ async function buildAll(
   const builds = ["build", "rebuild"].flatMap((kind) =>
     steps.filter(({ action }) => action === kind),
   );
-  /** The builds that this call has led, and the one that is running. */
-  const own: Step[] = [];
-  for (const step of builds) {
-    let hasLed = false;
-    try {
+  const earlier = options.repairOnly === true ? [] : steps.filter(isUnconfirmed);
+  const indexes = [...earlier, ...builds].map((step) => workOf(client, step, options));
+  try {
+    for (const step of builds) {
       if (step.state === "different") await dropStored(client, step, options);
-      await build(client, step, options, () => (hasLed = true));
-    } catch (error) {
-      if (error instanceof ClientError) await takeBack(client, own, step, error, options);
-      throw error;
+      await build(client, step, options);
     }
-    if (hasLed) own.push(step);
+    await confirmIndexes(indexes);
+  } catch (error) {
+    if (error instanceof ClientError) await takeBack(indexes, error);
+    throw error;
   }
 }
 
-/**
- * Drops the indexes that this call has built, if records have failed the build of `failed`, here or
- * in a concurrent call. After any other failure they stay, because a concurrent call may go on, and
- * a repeated one continues. It adds the outcome to `failure`.
- */
-async function takeBack(
-  client: TxnClient,
-  built: readonly Step[],
-  failed: Step,
-  failure: ClientError,
-  options: MigrateOptions,
-): Promise<void> {
-  const [first, ...others] = failure.message.split("\n");
-  const say = (text: string): void => {
-    failure.message = [`${first}. ${text}`, ...others].join("\n");
-  };
-  const namesOf = (all: readonly Step[]): string =>
-    all.map(({ name, of }) => `${name} of ${of.layout.title}`).join(", ");
-  const isGone = workOf(client, failed, options).isOvertaken(failure);
-  const steps = isGone ? built : [...built, failed];
-  if (steps.length === 0) return;
-  say(
-    `A release that lacks one of these indexes may be unable to write: ${namesOf(steps)}. Repeat ` +
-      "the migration, or migrate to the previous declarations with the option `drop`",
-  );
-  if (!isGone && failure.reason !== "exists" && failure.reason !== "misuse") return;
-  try {
-    for (const step of steps) {
-      const isForgotten = step.action === "build" && !step.of.dropped.includes(step.name);
-      await dropAsPlanned(workOf(client, step, options), { isPlanned: () => true, isForgotten });
-    }
-  } catch (error) {
-    if (error instanceof ClientError) return;
-    throw error;
-  }
-  const replaced = steps.filter(({ action }) => action === "rebuild");
-  const loss = `. But it had replaced ${namesOf(replaced)}. Until a migration succeeds, no release can read these, and none checks their uniqueness`;
-  say(
-    `The migration has removed its new indexes again, so the running release can write${replaced.length > 0 ? loss : ""}`,
-  );
+/** Whether an interrupted or concurrent migration has built the index, and not confirmed it. */
+function isUnconfirmed({ name, action, of }: Step): boolean {
+  const stored = storedOf(of.stored, name);
+  const isKept = of.layout.indexes.has(name) && (action === "none" || action === "repair");
+  return isKept && stored?.state === "ready" && stored.provisional !== undefined;
 }
 
 /** Spares the processes the comparison that the plan has made. A mismatch marks the index. */
@@ -173,7 +146,6 @@ async function build(
   client: TxnClient,
   planned: Step,
   { onProgress, ...options }: MigrateOptions,
-  onWork?: () => void,
 ): Promise<void> {
   const { layout } = planned.of;
   const step = planned.action === "repair" ? "repair" : "build";
@@ -183,10 +155,12 @@ async function build(
     ...retryOf(options),
     onProgress: onProgress && (({ records, total }) => onProgress({ ...of, done: records, total })),
   };
+  const isAdded = planned.action === "build" && !planned.of.dropped.includes(planned.name);
+  const provisional = isAdded ? "added" : "replaced";
   const work = workOf(client, planned, options);
   for (let joins = 0; ; joins++)
     try {
-      return void (await buildIndex(client, layout.indexes.get(planned.name)!, given, onWork));
+      return void (await buildIndex(client, layout.indexes.get(planned.name)!, given, provisional));
     } catch (error) {
       if (joins === MAX_JOINS || !work.isOvertaken(error)) throw error;
       if ((await work.read()).stored === undefined) throw error;

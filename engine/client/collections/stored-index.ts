@@ -30,9 +30,14 @@ export interface StoredIndex {
   readonly spoiled?: Mark | undefined;
   /** The digests of the latest functions that agree with all entries (`comparison.ts`). */
   readonly functions?: readonly string[] | undefined;
+  /** Set until a migration has built all its indexes. A failed one drops these (`take-back.ts`). */
+  readonly provisional?: Provisional | undefined;
   /** The build that leads, and when it has last said so (`build-lead.ts`). */
   readonly builder?: { readonly call: string; readonly at: string } | undefined;
 }
+
+/** Whether a migration has added the index, or has replaced one with its name. */
+export type Provisional = "added" | "replaced";
 
 /** Stands for a writer in a mark if a program's function has been found to give other entries. */
 export const CHANGED = "changed";

@@ -61,6 +61,7 @@ export function carryOver(write: Write, old: Uint8Array | undefined, t: object):
     bytes: old!,
     hasArrived: moves.arrived.has(key),
   };
+  if (replaced !== undefined) refuseMovedRecord(recognised, replaced);
   const isPutAnew =
     old === undefined &&
     recognised.every(({ origins }) => origins.every(({ source }) => source.key === key));
@@ -98,6 +99,24 @@ function readOfReplaced(write: Write, old: Uint8Array): CodecCall | undefined {
     `it may erase fields of the stored value, which this program cannot read (${problem}). ` +
       "To replace that value anyway, delete it first",
   );
+}
+
+/**
+ * A record whose unknown fields all lie in inner objects has no token itself. If those objects come
+ * from another key and are still in their places, the record may have moved here with them.
+ */
+function refuseMovedRecord(recognised: readonly Recognised[], replaced: Replaced): void {
+  const [name] = recognised[0]?.path.length === 0 ? [] : unknownNames(replaced);
+  if (name === undefined) return;
+  const moved = recognised
+    .flatMap(({ path, origins }) => origins.filter((origin) => origin.path[0] === path[0]))
+    .find(({ source }) => source.key !== replaced.key);
+  if (moved !== undefined)
+    throw new Error(
+      `it may be the record of ${keyText(moved.source.key)}, which would get ${fieldText([name])}. ` +
+        "To keep that field, put a copy such as { ...record } of this key's own record. " +
+        "To remove it, delete this key before the put",
+    );
 }
 
 /** The schema of the write may know a field that the schema of the read has left out. */

@@ -210,7 +210,8 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     const packed = this.pack(key);
     const { bytes, complete } = this.#values.encode(packed, value, side);
     const guarded = outsideIndexes(this.#prefixes, options);
-    if (complete !== undefined) return replace(to, packed, guarded, complete, bytes);
+    if (complete !== undefined)
+      return replace(checked(to, "get"), packed, guarded, complete, bytes);
     return inOrder(to, packed, this.#values.mayHaveSchema, () => to.put(packed, bytes, guarded));
   }
 }
