@@ -95,10 +95,11 @@ async function acceptedLacks(
   file: ClusterFile | undefined,
   selected: readonly Chain[],
 ): Promise<readonly Lack[]> {
-  const { chain, at, replace, replaceRaw, hasEtcdKeys } = request;
+  const { chain, at, replace, replaceRaw, range = EVERYWHERE, hasEtcdKeys } = request;
   const [backup] = chain;
-  // Without a flag, `replace` changes no raw keys.
-  const mode = request.mode ?? (replace === true && !replaceRaw ? "transactional" : undefined);
+  // Without a flag, the undoing of a range changes no raw keys, and those may lie anywhere.
+  const undoesRange = replace === true && !replaceRaw && (range.start !== "" || range.end !== "");
+  const mode = request.mode ?? (undoesRange ? "transactional" : undefined);
   const hasLog = (await lastSegmentNumber(backup)) > 0;
   const parts = selected.filter((part) => hasLog && part !== chain).map(([part]) => part);
   const timestamp = at === "snapshot" ? backup.timestamp : at === "latest" ? undefined : at;

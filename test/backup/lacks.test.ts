@@ -97,11 +97,13 @@ test("its restore needs a flag, unless it ends before that data", async () => {
   assert.is((await restore(from, to, { transactional: true })).keys, 2);
 });
 
-test("--replace asks for no raw keys, unless a flag names them", async () => {
+test("--replace of a prefix asks for no raw keys, unless a flag names them", async () => {
   const flags = { prefix: "log/", addPrefix: "undone/", replace: true, at: "latest" } as const;
   assert.match(await restoreInto(target, "log", flags), /raw keys[^]*restored 2 keys/);
   const both = restoreInto(target, "log", { ...flags, replaceRaw: true });
   assert.match(await messageOf(both), "lacks raw keys");
+  const whole = restoreInto(target, "log", { ...flags, prefix: undefined, start: "", end: "" });
+  assert.match(await messageOf(whole), "lacks raw keys");
 });
 
 test("later etcd keys count where a restore would include them", async () => {

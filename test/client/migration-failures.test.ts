@@ -173,9 +173,9 @@ test("a failure leaves the indexes that it was to rebuild, and those that anothe
       await failure(users.put(client, [1], { mail: "a" }), "exists", /has the same value/);
   }));
 
-test("a failure also takes back what an interrupted migration has built", () =>
+test("a failure keeps and names the ready index of an interrupted migration", () =>
   cluster.run(async (client) => {
-    const running = await filled(client, "repeated", ["a"]);
+    await filled(client, "repeated", ["a"]);
     const next = collection("repeated", { ...types, indexes: { byMail, unique } });
     const stop = new AbortController();
     const onProgress = ({ step, index }: any) =>
@@ -183,8 +183,13 @@ test("a failure also takes back what an interrupted migration has built", () =>
     await failure(migrate(client, [next], { signal: stop.signal, onProgress }), "cancelled", /./);
     const withOne = collection("repeated", { ...types, indexes: { byMail } });
     const onPlan = () => withOne.put(client, [1], { mail: "a" });
-    await failure(migrate(client, [next], { onPlan }), "exists", /the running release can write$/);
-    await running.put(client, [2], { mail: "b" });
+    await failure(
+      migrate(client, [next], { onPlan }),
+      "exists",
+      /unable to write: byMail of collection \["repeated"\]\. Repeat[^.]*$/,
+    );
+    await withOne.put(client, [2], { mail: "b" });
+    assert.is(await withOne.indexes.byMail.count(client), 3);
   }));
 
 test("a call that succeeds beside a failing one keeps its indexes", () =>

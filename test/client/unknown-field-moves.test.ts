@@ -74,6 +74,16 @@ test("a record with only inner unknown fields gets none of the record that it re
     deepStrictEqual(await newer.get(client, [2]), { owner: ada });
   }));
 
+test("a new record takes an item of another key beside its own", () =>
+  withClient(async (client) => {
+    const [older, newer] = releases(z.object({ items: z.array(person) }));
+    await newer.put(client, [1], { items: [ada] });
+    await newer.put(client, [2], { items: [bob], note: "kept" });
+    const [one, two] = await older.batchGet(client, [[1], [2]]);
+    await older.put(client, [2], { items: [...two.items, ...one.items] });
+    deepStrictEqual(await newer.get(client, [2]), { items: [bob, ada], note: "kept" });
+  }));
+
 test("an object that the schema shares between reads gets no fields of one of them", () =>
   withClient(async (client) => {
     const nobody = { name: "" };

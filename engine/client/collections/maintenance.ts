@@ -104,7 +104,9 @@ class Build extends IndexWork {
     const ofOther = await this.#takeLead(stored);
     if (ofOther !== undefined) {
       const isDone = isComplete(ofOther) && !ofOther.hasDuplicates && knowsFunction(ofOther, index);
-      return isDone ? { ...this.#counts } : await this.run(index);
+      // Only a build of its own confirms the index for a program that is no migration.
+      const isConfirmed = this.#provisional !== undefined || ofOther.provisional === undefined;
+      return isDone && isConfirmed ? { ...this.#counts } : await this.run(index);
     }
     try {
       return await this.#finish(index, stored, ownMark, snapshot.timestamp);

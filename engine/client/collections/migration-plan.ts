@@ -43,7 +43,7 @@ export interface Planned {
   readonly isRefused: boolean;
 }
 
-/** The default of `raftstore.raft-entry-max-size`. A program can put a larger record itself. */
+/** The default of `raftstore.raft-entry-max-size`. */
 const MAX_VALUE_BYTES = 8 << 20;
 const MAX_NAMED_PROBLEMS = 20;
 const BUILDS: ReadonlySet<IndexPlan["action"]> = new Set(["build", "repair", "rebuild"]);
@@ -198,7 +198,7 @@ async function surveyRecords(
         if (bytes.length > MAX_VALUE_BYTES && value.length <= MAX_VALUE_BYTES)
           throw keyMisuse(
             keyToBytes(key),
-            `would grow to ${bytes.length} bytes, more than stores accept by default`,
+            `would grow to ${bytes.length} bytes, more than stores accept by default. If yours accept it, first put the record with the new release`,
           );
         const rewritten = codec.decode(key, bytes);
         for (const index of layout.indexes.values()) index.entriesOf(key, rewritten);

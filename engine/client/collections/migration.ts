@@ -100,16 +100,18 @@ async function buildAll(
   const builds = ["build", "rebuild"].flatMap((kind) =>
     steps.filter(({ action }) => action === kind),
   );
-  const earlier = options.repairOnly === true ? [] : steps.filter(isUnconfirmed);
-  const indexes = [...earlier, ...builds].map((step) => workOf(client, step, options));
+  const [indexes, earlier] = [
+    builds,
+    options.repairOnly === true ? [] : steps.filter(isUnconfirmed),
+  ].map((some) => some.map((step) => workOf(client, step, options))) as [IndexWork[], IndexWork[]];
   try {
     for (const step of builds) {
       if (step.state === "different") await dropStored(client, step, options);
       await build(client, step, options);
     }
-    await confirmIndexes(indexes);
+    await confirmIndexes([...earlier, ...indexes]);
   } catch (error) {
-    if (error instanceof ClientError) await takeBack(indexes, error);
+    if (error instanceof ClientError) await takeBack(indexes, earlier, error);
     throw error;
   }
 }

@@ -22,23 +22,30 @@ export async function confirmIndexes(indexes: readonly IndexWork[]): Promise<voi
 /**
  * Adds to `failure` what it leaves behind. It drops the provisional ones of `indexes` only if
  * records have failed a build, here or in a concurrent call. After an interruption they stay,
- * because a concurrent call may go on, and a repeated one continues.
+ * because a concurrent call may go on, and a repeated one continues. The `earlier` ones were ready
+ * before this migration, so a release may rely on them, and they always stay.
  */
-export async function takeBack(indexes: readonly IndexWork[], failure: ClientError): Promise<void> {
+export async function takeBack(
+  indexes: readonly IndexWork[],
+  earlier: readonly IndexWork[],
+  failure: ClientError,
+): Promise<void> {
   const isOfRecords =
     failure.reason === "exists" ||
     failure.reason === "misuse" ||
     indexes.some((work) => work.isOvertaken(failure));
   const dropped = isOfRecords ? await dropProvisional(indexes).catch(unlessFailed) : undefined;
-  if (dropped === undefined)
-    return addTo(
+  const staying = dropped === undefined ? [...earlier, ...indexes] : earlier;
+  if (staying.length > 0)
+    addTo(
       failure,
-      `A release that lacks one of these indexes may be unable to write: ${namesOf(indexes)}. ` +
+      `A release that lacks one of these indexes may be unable to write: ${namesOf(staying)}. ` +
         "Repeat the migration, or migrate to the previous declarations with the option `drop`",
     );
+  if (dropped === undefined) return;
   const isLost = (work: IndexWork): boolean => dropped.get(work)?.provisional === "replaced";
   const replaced = indexes.filter(isLost);
-  if (dropped.size > 0)
+  if (dropped.size > 0 && staying.length === 0)
     addTo(
       failure,
       "The migration has removed its new indexes again, so the running release can write",
@@ -46,7 +53,7 @@ export async function takeBack(indexes: readonly IndexWork[], failure: ClientErr
   if (replaced.length > 0)
     addTo(
       failure,
-      `But it had replaced ${namesOf(replaced)}. Until a migration succeeds, no release can read ` +
+      `It had replaced ${namesOf(replaced)}. Until a migration succeeds, no release can read ` +
         "these, and none checks their uniqueness",
     );
 }

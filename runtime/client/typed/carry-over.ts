@@ -102,15 +102,17 @@ function readOfReplaced(write: Write, old: Uint8Array): CodecCall | undefined {
 }
 
 /**
- * A record whose unknown fields all lie in inner objects has no token itself. If those objects come
- * from another key and are still in their places, the record may have moved here with them.
+ * A record whose unknown fields all lie in inner objects has no token itself. If those objects all
+ * come from another key and are still in their places, the record may have moved here with them.
  */
 function refuseMovedRecord(recognised: readonly Recognised[], replaced: Replaced): void {
   const [name] = recognised[0]?.path.length === 0 ? [] : unknownNames(replaced);
   if (name === undefined) return;
-  const moved = recognised
-    .flatMap(({ path, origins }) => origins.filter((origin) => origin.path[0] === path[0]))
-    .find(({ source }) => source.key !== replaced.key);
+  const isOwn = ({ source }: Origin): boolean => source.key === replaced.key;
+  if (recognised.some(({ origins }) => origins.some(isOwn))) return;
+  const [moved] = recognised.flatMap(({ path, origins }) =>
+    origins.filter((origin) => origin.path[0] === path[0]),
+  );
   if (moved !== undefined)
     throw new Error(
       `it may be the record of ${keyText(moved.source.key)}, which would get ${fieldText([name])}. ` +
