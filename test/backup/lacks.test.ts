@@ -102,7 +102,7 @@ test("--replace of a prefix asks for no raw keys, unless a flag names them", asy
   assert.match(await restoreInto(target, "log", flags), /raw keys[^]*restored 2 keys/);
   const both = restoreInto(target, "log", { ...flags, replaceRaw: true });
   assert.match(await messageOf(both), "lacks raw keys");
-  const whole = restoreInto(target, "log", { ...flags, prefix: undefined, start: "", end: "" });
+  const whole = restoreInto(target, "log", { replace: true, at: "latest", start: "", end: "" });
   assert.match(await messageOf(whole), "lacks raw keys");
 });
 

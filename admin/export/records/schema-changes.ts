@@ -34,7 +34,7 @@ export function checkChanges(schema: StandardSchema, value: unknown, reading: Re
     if (typeof given !== "object" && typeof given !== "string") continue;
     const type = coercionOf(given, stored);
     if (type === undefined) continue;
-    const problem = `would be stored as ${type === "bigint" ? String(stored as bigint) : JSON.stringify(stored)}`;
+    const problem = `would be stored as ${typeof stored === "bigint" ? stored : JSON.stringify(stored)}`;
     if (given === null)
       usage(
         `the null in ${name} ${problem}: let the schema keep null, or leave it out of the line`,
