@@ -18,6 +18,8 @@ const DEFECTS: Readonly<Record<Protection, string>> = {
     "Rust: it met an expired pessimistic lock, and would roll back a part of a commit",
   commitsMissingSecondaries:
     "Rust: cleanup_locks would commit an asynchronous commit that lacks a key",
+  commitsCheckedKeys:
+    "Rust: an asynchronous commit that inserts and deletes a key would be rolled back after its success",
   cleansUpUnchecked: "Python: a reader would roll back a part of a committed transaction",
   rollsBackUnchecked: "Rust, Python: a rollback after a failed commit would undo a part of it",
   stallsAtMissingPrimary: "Rust: it would never resolve a lock whose primary key was not written",

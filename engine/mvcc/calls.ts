@@ -280,7 +280,7 @@ export function evaluateWrite(
     case "KvPrewrite": {
       const evaluation =
         call.request.range === undefined
-          ? prewrite(view, call.request, maxTs, chunk.keys)
+          ? prewrite(view, call.request, maxTs, chunk.keys, traits)
           : rangePrewrite(view, call.request, maxTs, chunk);
       return reply(evaluation, (response) => ({ method, response }));
     }

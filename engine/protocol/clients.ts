@@ -25,6 +25,8 @@ export interface Traits {
   readonly takesExpiryForRollback: boolean;
   /** It commits an asynchronous commit of another client, even if a key was never prewritten. */
   readonly commitsMissingSecondaries: boolean;
+  /** Its asynchronous commit counts on a lock of each key whose absence it only checks. */
+  readonly commitsCheckedKeys: boolean;
   /** It rolls back the key that an expired lock names, although that may not decide the outcome. */
   readonly cleansUpUnchecked: boolean;
   /** It rolls back all keys of a transaction at once, also after a commit of unknown outcome. */
@@ -98,6 +100,7 @@ export const NO_TRAITS: Traits = {
   locksAtNewTimestamp: false,
   takesExpiryForRollback: false,
   commitsMissingSecondaries: false,
+  commitsCheckedKeys: false,
   cleansUpUnchecked: false,
   rollsBackUnchecked: false,
   stallsAtMissingPrimary: false,
@@ -117,6 +120,7 @@ const RUST: Traits = {
   locksAtNewTimestamp: true,
   takesExpiryForRollback: true,
   commitsMissingSecondaries: true,
+  commitsCheckedKeys: true,
   rollsBackUnchecked: true,
   scansDownFromEmptyKey: true,
 };

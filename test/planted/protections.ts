@@ -187,4 +187,14 @@ export const PROTECTION_BUGS: readonly PlantedBug[] = [
     "!isCounted(lock) ||",
     "!isCounted(lock) || startTs > 0n ||",
   ),
+  {
+    ...bug(
+      "J35",
+      "an asynchronous commit has no lock on a key that it has inserted and deleted",
+      "mvcc/command/prewrite",
+      "traits.commitsCheckedKeys && ",
+      "traits.dropsLastRegion && ",
+    ),
+    scenarios: [],
+  },
 ];

@@ -213,6 +213,9 @@ export const GROUPS: readonly Group[] = [
     G35: ["placement/redundancy", "replicas need what it uses"],
     G20: ["store/large-batches", "exactly the locks of open transactions exist"],
   }),
+  unreached("No model of a client inserts and deletes one key in an asynchronous commit.", {
+    J35: ["mvcc/checked-keys", "finds all locks of an acknowledged commit"],
+  }),
   unreached("It needs one unusual client: over 16 conflicts, a future read, an early watch.", {
     T58: ["client/default-waits", "conflicts on ever new keys"],
     T27: ["store/max-ts", "a read from the far future is asked back once"],

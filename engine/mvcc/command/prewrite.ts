@@ -22,6 +22,7 @@ import type { KvView } from "../../storage/view.ts";
 import { type Evaluation, type Work, evaluate } from "../evaluation.ts";
 import { committedWrite } from "../key/commit.ts";
 import { txnStatusOf } from "../key/txn-status.ts";
+import { NO_TRAITS, type Traits } from "../../protocol/clients.ts";
 import type { KeyMutation, Prewriting } from "../key/mutation.ts";
 import { type Prewritten, prewriteKey } from "../key/prewrite.ts";
 import { afterVersions, encodeKey } from "../keys.ts";
@@ -67,14 +68,16 @@ export const prewrite = (
   request: PrewriteRequest,
   maxTs: Timestamp,
   keys: readonly Key[] = keysOfPrewrite(request),
+  traits: Traits = NO_TRAITS,
 ): Evaluation<PrewriteResponse> =>
-  evaluate(view, REFUSE.KvPrewrite, (work) => prewriteAll(work, request, maxTs, keys));
+  evaluate(view, REFUSE.KvPrewrite, (work) => prewriteAll(work, request, maxTs, keys, traits));
 
 function prewriteAll(
   work: Work,
   request: PrewriteRequest,
   maxTs: Timestamp,
   keys: readonly Key[],
+  traits: Traits,
 ): Outcome<PrewriteResponse> {
   const { startVersion, forUpdateTs, minCommitTs, pessimisticActions } = request;
   const bad =
@@ -89,11 +92,14 @@ function prewriteAll(
     keys,
   );
   if (!translated.ok) return translated;
-  const mutations = translated.value;
-  if (forUpdateTs !== 0n && mutations.some(({ type }) => type === "check_not_exists")) {
+  if (forUpdateTs !== 0n && translated.value.some(({ type }) => type === "check_not_exists")) {
     const detail = "cannot handle checkNotExists in pessimistic prewrite";
     return refused({ type: "invalid_request", detail });
   }
+  const locksChecks = traits.commitsCheckedKeys && request.useAsyncCommit && !request.tryOnePc;
+  const mutations = locksChecks
+    ? withLockedChecks(work, request, translated.value)
+    : translated.value;
   const txn = prewritingOf(work.reader, request, mutations, maxTs);
   const prewritten = prewriteKeys(work.reader, txn, mutations);
   if (!prewritten.ok) return prewritten;
@@ -105,6 +111,26 @@ function prewriteAll(
     default:
       return done(write(work, request, txn, prewritten.value));
   }
+}
+
+/**
+ * The client lists such a key as its primary or a secondary. Without a lock there, its own commit
+ * would fail, and whoever finishes the transaction would roll it back although it has succeeded.
+ */
+function withLockedChecks(
+  work: Work,
+  { primaryLock, secondaries }: PrewriteRequest,
+  mutations: readonly KeyMutation[],
+): readonly KeyMutation[] {
+  const listed = new Set([primaryLock, ...secondaries]);
+  // A request without the primary key need not carry the list.
+  const hasList = secondaries.length > 0 || mutations.some(({ user }) => user === primaryLock);
+  return mutations.map((mutation) => {
+    if (mutation.type !== "check_not_exists") return mutation;
+    if (hasList && !listed.has(mutation.user)) return mutation;
+    work.draft.protection = "commitsCheckedKeys";
+    return { ...mutation, type: "lock_absent" };
+  });
 }
 
 export const errorsOf = (refusals: readonly Refusal[]): readonly KeyError[] =>

@@ -9,8 +9,12 @@ import type {
   PrewriteRequest_PessimisticAction,
 } from "../../protocol/gen/kvrpcpb.ts";
 
-/** `insert` is a put of a key that must not exist; `check_not_exists` writes nothing. */
-export type MutationType = "put" | "delete" | "lock" | "insert" | "check_not_exists";
+/**
+ * `insert` is a put of a key that must not exist. `check_not_exists` writes nothing, and
+ * `lock_absent` is that check with a `lock`.
+ */
+export type MutationType =
+  "put" | "delete" | "lock" | "insert" | "check_not_exists" | "lock_absent";
 
 export interface KeyMutation {
   readonly type: MutationType;
@@ -59,6 +63,8 @@ export interface Prewriting {
 
 /** Whether the key must not exist. */
 export const mustNotExist = (mutation: KeyMutation): boolean =>
-  mutation.type === "insert" || mutation.type === "check_not_exists";
+  mutation.type === "insert" ||
+  mutation.type === "check_not_exists" ||
+  mutation.type === "lock_absent";
 
 export const isPessimistic = (txn: Prewriting): boolean => txn.forUpdateTs !== 0n;

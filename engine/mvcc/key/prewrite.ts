@@ -188,7 +188,7 @@ function lastChange(
   held: Held,
   newestRead: NewestVersion,
 ): LastChange {
-  if (mutation.type !== "lock") return UNKNOWN_CHANGE;
+  if (mutation.type !== "lock" && mutation.type !== "lock_absent") return UNKNOWN_CHANGE;
   if (held.type !== "none") return held.lock.lastChange;
   return newestRead === undefined ? UNKNOWN_CHANGE : lastChangeOf(versions, newestRead.version);
 }
@@ -198,6 +198,7 @@ const LOCK_TYPES: Readonly<Record<Exclude<KeyMutation["type"], "check_not_exists
   insert: "put",
   delete: "delete",
   lock: "lock",
+  lock_absent: "lock",
 };
 
 function newLock(txn: Prewriting, mutation: KeyMutation, held: Held, change: LastChange): Lock {
@@ -247,10 +248,14 @@ function withCommitTs(
     minCommitTs: ZERO_TIMESTAMP,
   };
   if (txn.commitKind === "two_phase") return inTwoPhases;
-  const floor = maxTimestamp(maxTimestamp(txn.maxTs, txn.startTs), txn.forUpdateTs);
+  // A check changes no value, and its key may be unlisted: it must not decide the commit timestamp.
+  const isCheck = mutation.type === "lock_absent";
+  const floor = isCheck
+    ? txn.startTs
+    : maxTimestamp(maxTimestamp(txn.maxTs, txn.startTs), txn.forUpdateTs);
   const minCommitTs = maxTimestamp(lock.minCommitTs, nextTimestamp(floor));
   const isTooLate = txn.maxCommitTs !== ZERO_TIMESTAMP && minCommitTs > txn.maxCommitTs;
-  if (isTooLate) return inTwoPhases;
+  if (isTooLate && !isCheck) return inTwoPhases;
   const { replaced, longValue } = inTwoPhases;
   const dated = lock.minCommitTs === minCommitTs ? lock : { ...lock, minCommitTs };
   return { type: "locked", lock: dated, replaced, longValue, minCommitTs };
