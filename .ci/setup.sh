@@ -33,7 +33,7 @@ if [[ -z $SEAWEEDFS ]]; then
 fi
 
 # TiKV's Python client has wheels for only a few versions of Python.
-client_python=$(cat test/clients/python/.python-version)
+client_python=$(cat test/rig/tikv-clients/python/.python-version)
 if ! "python$client_python" -c 'import ensurepip' 2>/dev/null; then
   PATH=$work/conda/bin:$PATH
   conda+=("python=$client_python")

@@ -1,5 +1,5 @@
-# The functions of .ci/run and .ci/release, which test/ci.test.ts checks. $work is a directory for
-# their files.
+# The functions of .ci/run and .ci/release, which the test `project/ci` checks. $work is a directory
+# for their files.
 
 allowed_skips=$(dirname "$(realpath "${BASH_SOURCE[0]}")")/allowed-skips
 installers=()

@@ -5,7 +5,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { resolve } from "node:path";
 import { Option } from "commander";
-import { whole } from "../runtime/cli/numbers.ts";
+import { whole } from "../cli/common/numbers.ts";
 import { measurePeers } from "./bulk/peers.ts";
 import { type Cost, measureSteps, type Shape, STEPS } from "./bulk/steps.ts";
 import { printTable } from "./measure.ts";

@@ -1,7 +1,7 @@
 /** A correct test suite for `bench/chaos.ts`. Without faults it takes about 1.5 s. */
 import { strictEqual } from "node:assert";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connectTxn } from "../runtime/client/index.ts";
+import { connectTxn } from "../client/index.ts";
 
 const TESTS = 5;
 const DEPOSITS = 6;

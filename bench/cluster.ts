@@ -18,7 +18,7 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type Command, Option } from "commander";
-import { time, whole } from "../runtime/cli/numbers.ts";
+import { time, whole } from "../cli/common/numbers.ts";
 import { quiet } from "./cluster/cpu.ts";
 import { etcdVersion } from "./cluster/etcd.ts";
 import { bordersOf, measure, preload, SHAPES } from "./cluster/loadgen.ts";

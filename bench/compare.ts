@@ -5,8 +5,8 @@
 import type { Command } from "commander";
 import { Key } from "../engine/base/bytes.ts";
 import { encodeKey } from "../engine/mvcc/keys.ts";
-import { time, whole } from "../runtime/cli/numbers.ts";
-import { connectTxn } from "../runtime/client/index.ts";
+import { time, whole } from "../cli/common/numbers.ts";
+import { connectTxn } from "../client/index.ts";
 import { cpuSeconds } from "./cluster/cpu.ts";
 import { bordersOf, measure, preload, type RawLoad, SHAPES } from "./cluster/loadgen.ts";
 import { startCluster } from "./cluster/rutile.ts";

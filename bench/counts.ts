@@ -1,5 +1,5 @@
 /** The work of the stores for one operation, in counts that do not depend on the machine. */
-import { whole } from "../runtime/cli/numbers.ts";
+import { whole } from "../cli/common/numbers.ts";
 import {
   embeddedLoads,
   LOADS,

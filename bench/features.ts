@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, resolve } from "node:path";
 import type { Command } from "commander";
-import { whole } from "../runtime/cli/numbers.ts";
+import { whole } from "../cli/common/numbers.ts";
 import { etcdVersion } from "./cluster/etcd.ts";
 import { type Group, GROUPS, planOf } from "./features/groups.ts";
 import { type ShapeName, SHAPES } from "./features/orders.ts";
@@ -14,7 +14,6 @@ import { Results, type Role, rounded } from "./features/report.ts";
 import { peerSystem, rutileSystem, type System } from "./features/servers.ts";
 import { type Sample, type Side, startSide } from "./features/side.ts";
 import { CLUSTERS, type Mode, MODES } from "./features/step.ts";
-import { cliOf } from "./features/target.ts";
 import { type Declare, listOption } from "./options.ts";
 import { LAST_RELEASE, packagedCheckout, ROOT } from "./released.ts";
 import { findPostgres, HOW_TO_INSTALL } from "./txn/postgres.ts";
@@ -102,7 +101,7 @@ const comparisonsOf = ({ modes, shapes, steps }: Options): Comparison[] =>
     .filter((comparison) => comparison.steps.length > 0);
 
 const checkoutOf = (name: string, command: Command): string =>
-  (existsSync(cliOf(name)) ? resolve(name) : packagedCheckout(name)) ??
+  (existsSync(resolve(name, "package.json")) ? resolve(name) : packagedCheckout(name)) ??
   command.error(`error: "${name}" is no release, commit or built checkout`);
 
 async function compare(

@@ -1,6 +1,6 @@
 /** Reads the stores' counts by cause from their metrics, and formats them. */
 import { CAUSES, type IoCounts, MEASURES, noIoCounts } from "../engine/storage/io-counts.ts";
-import { IO_METRICS } from "../runtime/status/io-status.ts";
+import { IO_METRICS } from "../server/status/io-status.ts";
 
 const SCRAPE_WITHIN_MS = 30_000;
 

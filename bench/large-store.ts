@@ -7,7 +7,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { totalmem } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { whole } from "../runtime/cli/numbers.ts";
+import { whole } from "../cli/common/numbers.ts";
 import { type Data, loadRows, rest, rowsOf, runCommand, usedBy } from "./bulk/steps.ts";
 import { type Cluster, startCluster } from "./cluster/rutile.ts";
 import { printTable } from "./measure.ts";
@@ -15,7 +15,7 @@ import type { Declare } from "./options.ts";
 import { CURRENT_CLI } from "./released.ts";
 import { pidsOf } from "./size/usage.ts";
 import { peakMemory } from "./storage/resources.ts";
-import { regionsOf, storesOf } from "./stores/regions.ts";
+import { regionsOf, storesOf } from "./cluster/store-regions.ts";
 
 interface Options {
   readonly gb: number;

@@ -3,7 +3,7 @@
  * `--help` behind the name it lists the options. Every benchmark compares with a peer in the same
  * run.
  */
-import { commandLine, statusOf } from "../runtime/cli/command-line.ts";
+import { commandLine, statusOf } from "../cli/common/command-line.ts";
 import type { Declare } from "./options.ts";
 
 /** Loaded when they are wanted, as one must not weigh on another. */

@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import type { Command } from "commander";
-import { whole } from "../runtime/cli/numbers.ts";
+import { whole } from "../cli/common/numbers.ts";
 import { loadRows, runCommand } from "./bulk/steps.ts";
 import { startCluster } from "./cluster/rutile.ts";
 import { printTable } from "./measure.ts";

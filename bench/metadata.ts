@@ -4,7 +4,7 @@
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
-import { whole } from "../runtime/cli/numbers.ts";
+import { whole } from "../cli/common/numbers.ts";
 import { STORES } from "./metadata/layout.ts";
 import { createMembers, mainThreadMs, usageOf } from "./metadata/members.ts";
 import { firstReports, type Measure, PHASES } from "./metadata/phases.ts";

@@ -1,8 +1,8 @@
 /**
- * How benchmarks read what stands behind their flags, besides what `runtime/cli/numbers.ts` reads.
+ * How benchmarks read what stands behind their flags, besides what `cli/common/numbers.ts` reads.
  */
 import { type Command, Option } from "commander";
-import { refuse, whole } from "../runtime/cli/numbers.ts";
+import { refuse, whole } from "../cli/common/numbers.ts";
 import {
   builtCli,
   CURRENT_CLI,

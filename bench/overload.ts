@@ -3,7 +3,7 @@ import { accessSync, constants, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type Command, Option } from "commander";
-import { refuse, time, whole } from "../runtime/cli/numbers.ts";
+import { refuse, time, whole } from "../cli/common/numbers.ts";
 import { etcdVersion } from "./cluster/etcd.ts";
 import { buildGo } from "./go.ts";
 import { printTable } from "./measure.ts";

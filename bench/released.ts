@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { buildSync } from "esbuild";
 
 /** The environment `variable` may name a built checkout. */
@@ -41,7 +41,29 @@ export const NODE_ENTRIES: readonly string[] = [
   "jobs/store-worker.js",
 ];
 
-export const CURRENT_CLI: string = join(ROOT, CLI);
+/** The command of a built checkout. */
+export function cliIn(checkout: string): string {
+  const { bin } = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8")) as {
+    readonly bin: { readonly rutile: string };
+  };
+  return resolve(checkout, bin.rutile);
+}
+
+/** From the command's file: each module in this layout, and in that of release 0.14.0. */
+const MODULES = {
+  client: ["../client/index.js", "client/index.js"],
+  embedded: ["../embedded/index.js", "embedded/index.js"],
+  ctl: ["ctl/commands/all.js", "../admin/cli/ctl.js"],
+  backup: ["backup/command.js", "../admin/cli/backup.js"],
+} as const;
+
+export type ModuleName = keyof typeof MODULES;
+
+/** A compiled module of the build whose command is `cli`. */
+export const moduleOf = (cli: string, name: ModuleName): URL =>
+  new URL(MODULES[name][cli.endsWith("main.js") ? 0 : 1], pathToFileURL(cli));
+
+export const CURRENT_CLI: string = cliIn(ROOT);
 
 /**
  * The release's `cli.js`: in the built checkout that its variable names, or built once from

@@ -1,8 +1,8 @@
 /** Whether more stores carry more load, starting from one region with default settings. */
 import { writeFileSync } from "node:fs";
 import type { Command } from "commander";
-import { whole } from "../runtime/cli/numbers.ts";
-import { keepHiddenClasses, limitInlining } from "../runtime/cli/v8-flags.ts";
+import { whole } from "../cli/common/numbers.ts";
+import { keepHiddenClasses, limitInlining } from "../cli/common/v8-flags.ts";
 import { printTable } from "./measure.ts";
 import { againstOption, buildsOf, type Declare, listOption } from "./options.ts";
 import { calibrate } from "./scaling/calibration.ts";

@@ -4,8 +4,8 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
-import { whole } from "../runtime/cli/numbers.ts";
-import { connectTxn } from "../runtime/client/index.ts";
+import { whole } from "../cli/common/numbers.ts";
+import { connectTxn } from "../client/index.ts";
 import { startCluster } from "./cluster/rutile.ts";
 import { printTable } from "./measure.ts";
 import { againstOption, buildsOf, type Declare, listOption } from "./options.ts";

@@ -5,7 +5,7 @@
  */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { time, whole } from "../runtime/cli/numbers.ts";
+import { time, whole } from "../cli/common/numbers.ts";
 import { childrenOf, cpuSeconds } from "./cluster/cpu.ts";
 import { bordersOf, measure, preload, type KeySpace, type Target } from "./cluster/loadgen.ts";
 import { type Cluster, startCluster } from "./cluster/rutile.ts";
@@ -13,7 +13,7 @@ import { splitBatch } from "./cluster/split.ts";
 import { buildGo } from "./go.ts";
 import { median, printTable } from "./measure.ts";
 import { type Declare, listOption } from "./options.ts";
-import { awaitBalance, haltScheduling, scanKeysPerSecond } from "./stores/regions.ts";
+import { awaitBalance, haltScheduling, scanKeysPerSecond } from "./cluster/store-regions.ts";
 
 const EXPERIMENTS = ["scans", "puts"] as const;
 const REGIONS = 12;

@@ -2,7 +2,7 @@
 import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
-import { time, whole } from "../runtime/cli/numbers.ts";
+import { time, whole } from "../cli/common/numbers.ts";
 import { threadSeconds } from "./cluster/cpu.ts";
 import { etcdVersion } from "./cluster/etcd.ts";
 import { median, printTable } from "./measure.ts";

@@ -8,7 +8,7 @@ usage() {
 kind=${1:-}
 case $kind:$# in compose:1 | kubernetes:2 | systemd:[2-9] | systemd:??*) shift ;; *) usage ;; esac
 
-cli=$(dirname "$0")/../dist/runtime/cli.js
+cli=$(dirname "$0")/../dist/cli/main.js
 cert() { if [ -f "$cli" ]; then node "$cli" cert "$@"; else rutile cert "$@"; fi; }
 node_cert() { cert node "$1" --host "$2,localhost,127.0.0.1" --replace; }
 

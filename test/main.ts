@@ -4,10 +4,9 @@
  * flag, such as `--cluster`, or when an argument selects its files. An argument that selects
  * nothing is an error. Without arguments the files run in `TEST_JOBS` processes, by default one per
  * core and at most four, and only progress, skips and failures are printed. `--ci` leaves out the
- * files of the release check and the long series, `--release` only the latter, and `--long` all
- * others. `--record` runs the files in one process, and records their CPU times. A run of a whole
- * group appends them to `CPU_TIMES_LOG`; `--record=LOG` then records those. `--update` sets
- * `UPDATE=1`, with which tests rewrite the files that they compare.
+ * files of the release check. `--record` runs the files in one process, and records their CPU
+ * times. A run of a whole group appends them to `CPU_TIMES_LOG`; `--record=LOG` then records those.
+ * `--update` sets `UPDATE=1`, with which tests rewrite the files that they compare.
  */
 import { existsSync, readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -21,12 +20,12 @@ import {
   readCpuLog,
   readCpuTimes,
   writeCpuTimes,
-} from "./cpu-times.ts";
-import { groupOf, GROUPS, isLong, isReleaseOnly, TIMEOUT_SECONDS } from "./groups.ts";
-import { showProgress } from "./progress.ts";
-import { SEED } from "./seed.ts";
-import { claim, FILE_FAILED, FILE_PASSED, runShards } from "./shards.ts";
-import { startTimeouts } from "./timeout.ts";
+} from "./rig/runner/cpu-times.ts";
+import { groupOf, GROUPS, isReleaseOnly, TIMEOUT_SECONDS } from "./groups.ts";
+import { showProgress } from "./rig/runner/progress.ts";
+import { SEED } from "./rig/runner/seed.ts";
+import { claim, FILE_FAILED, FILE_PASSED, runShards } from "./rig/runner/shards.ts";
+import { startTimeouts } from "./rig/runner/timeout.ts";
 
 // Tells uvu, which the harness loads, that a runner will start the suites.
 Object.assign(globalThis, { UVU_DEFER: 1 });
@@ -39,23 +38,13 @@ const times = readCpuTimes();
 const only = GROUPS.find((group) => process.argv.includes(`--${group}`));
 const records = process.argv.includes("--record");
 const isCi = process.argv.includes("--ci");
-const omitsLong = isCi || process.argv.includes("--release");
-const isOnlyLong = process.argv.includes("--long");
 if (process.argv.includes("--update")) process.env["UPDATE"] = "1";
 const claims = valueOf("--claims=");
 const wanted = process.argv
   .slice(2)
   .filter(
     (argument) =>
-      ![
-        `--${only}`,
-        "--ci",
-        "--release",
-        "--long",
-        "--record",
-        "--update",
-        `--claims=${claims}`,
-      ].includes(argument),
+      ![`--${only}`, "--ci", "--record", "--update", `--claims=${claims}`].includes(argument),
   );
 const timesLog = wanted.length === 0 ? process.env["CPU_TIMES_LOG"] : undefined;
 const names = readdirSync(root, { recursive: true, encoding: "utf8" })
@@ -77,7 +66,6 @@ function valueOf(flag: string): string | undefined {
 
 function isSelected(name: string): boolean {
   if (isCi && isReleaseOnly(name)) return false;
-  if (isLong(name) ? omitsLong : isOnlyLong) return false;
   if (wanted.length === 0) return groupOf(name) === (only ?? "quick");
   const isInGroup = only === undefined || groupOf(name) === only;
   return isInGroup && wanted.some((text) => (name + SUFFIX).includes(text));

@@ -9,7 +9,7 @@ import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
 import { Command, InvalidArgumentError } from "commander";
-import { createTally } from "./clients/tally.ts";
+import { createTally } from "./rig/tikv-clients/tally.ts";
 
 const MAIN = fileURLToPath(new URL("main.js", import.meta.url));
 

@@ -9,12 +9,12 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { connectTxn, type TxnClient } from "../../runtime/client/index.ts";
+import { connectTxn, type TxnClient } from "../../client/index.ts";
 import { cpuSeconds } from "../cluster/cpu.ts";
 import { waitFor } from "../cluster/processes.ts";
 import { type Cluster, startCluster } from "../cluster/rutile.ts";
 import { pidsOf } from "../size/usage.ts";
-import { type RegionJson, regionsOf, storesOf } from "../stores/regions.ts";
+import { type RegionJson, regionsOf, storesOf } from "../cluster/store-regions.ts";
 
 /** The load always runs. The last two need the backup. */
 export const STEPS: readonly string[] = ["load", "move", "backup", "incremental", "restore"];

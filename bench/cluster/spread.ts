@@ -1,7 +1,7 @@
 /** Splits a new cluster into many regions, whose leaders are spread evenly over its stores. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
-import { haltScheduling, regionsOf, storesOf } from "../stores/regions.ts";
+import { haltScheduling, regionsOf, storesOf } from "./store-regions.ts";
 import { waitFor } from "./processes.ts";
 import { regionOf } from "./region.ts";
 import type { Cluster } from "./rutile.ts";

@@ -7,7 +7,7 @@ import { setImmediate } from "node:timers/promises";
 import { assert } from "../../engine/base/assert.ts";
 import { PeerId, Ticket } from "../../engine/base/ids.ts";
 import type { Now } from "../../engine/base/time.ts";
-import type { Answer, Ports, Signal } from "../../engine/client/ports.ts";
+import type { Answer, Ports, Signal } from "../../client/core/ports.ts";
 import * as placement from "../../engine/placement/index.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { CountingReader, countMessage, countWrites } from "../../engine/storage/io-counts.ts";

@@ -1,15 +1,15 @@
 /** Runs the client library against a cluster in virtual time, and records the stores' steps. */
 import { assert } from "../../engine/base/assert.ts";
 import { Key } from "../../engine/base/bytes.ts";
-import { Cluster } from "../../engine/client/routing/cluster.ts";
-import { RawClient } from "../../engine/client/raw/raw-client.ts";
-import { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import { Cluster } from "../../client/core/routing/cluster.ts";
+import { RawClient } from "../../client/core/raw/raw-client.ts";
+import { TxnClient } from "../../client/core/txn/txn-client.ts";
 import { Context, SplitRegionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { isLeader } from "../../engine/raft/query.ts";
 import { type IoCounts, sumOfIo } from "../../engine/storage/io-counts.ts";
 import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
 import * as store from "../../engine/store/index.ts";
-import { storeConfig } from "../../runtime/embedded/config.ts";
+import { storeConfig } from "../../embedded/config.ts";
 import { LockstepCluster, type RecordedStep, type StoreNode } from "./cluster.ts";
 
 export const LOADS = ["raw put", "put", "get", "transfer"] as const;

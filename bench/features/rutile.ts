@@ -1,8 +1,8 @@
 /** The orders as a collection, and plain keys, through the code that a checkout ships. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
-import type * as Client from "../../runtime/client/index.ts";
-import type * as Embedded from "../../runtime/embedded/index.ts";
+import type * as Client from "../../client/index.ts";
+import type * as Embedded from "../../embedded/index.ts";
 import { batchesOfCsv } from "./csv.ts";
 import { amended, type Id, type IdRange, type Order, schemaOf, type Shape } from "./orders.ts";
 import { entryOf, type Keys, literal, PAGE_ROWS, runCommand, runScript } from "./target.ts";

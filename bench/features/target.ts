@@ -6,6 +6,7 @@ import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import type { ClientConfig } from "pg";
 import type { Id, IdRange, Order } from "./orders.ts";
+import { cliIn } from "../released.ts";
 
 export type Target =
   | {
@@ -103,7 +104,7 @@ export function entryOf(checkout: string, name: "./embedded" | "./client" | "./s
   return pathToFileURL(join(checkout, exports[name].default)).href;
 }
 
-export const cliOf = (checkout: string): string => join(checkout, "dist/runtime/cli.js");
+export const cliOf: (checkout: string) => string = cliIn;
 
 /** Resolves to the output. Rejects unless the status is 0. */
 export const runProgram = async (file: string, args: readonly string[]): Promise<string> =>

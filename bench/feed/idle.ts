@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { open, type TxnClient } from "../../runtime/embedded/index.ts";
+import { open, type TxnClient } from "../../embedded/index.ts";
 import { printTable } from "../measure.ts";
 
 const STARTED_AT_ONCE = 500;

@@ -2,8 +2,8 @@
 import { Key, prefixEnd } from "../../engine/base/bytes.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import * as etcd from "../../engine/protocol/gen/etcdserverpb.ts";
-import { connectTxn, type TxnClient } from "../../runtime/client/index.ts";
-import { open } from "../../runtime/embedded/index.ts";
+import { connectTxn, type TxnClient } from "../../client/index.ts";
+import { open } from "../../embedded/index.ts";
 import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import { etcdVersion, startEtcd } from "../cluster/etcd.ts";
 import { startCluster } from "../cluster/rutile.ts";

@@ -2,7 +2,7 @@
  * A process that keeps a copy of the bank by `client.watch`. Its parent sends a timestamp; it
  * answers once it has passed it.
  */
-import { connectTxn } from "../../runtime/client/index.ts";
+import { connectTxn } from "../../client/index.ts";
 
 export interface WatcherReport {
   readonly transactions: number;

@@ -15,7 +15,7 @@ import {
 import { UNIMPLEMENTED } from "../../engine/protocol/status.ts";
 import type { Handler, ServerCall } from "../../runtime/grpc/server-call.ts";
 import { createGrpcServer } from "../../runtime/grpc/server.ts";
-import { createHealth } from "../../runtime/service/health.ts";
+import { createHealth } from "../../server/service/health.ts";
 
 const NO_LOCKS = { cmd: { case: "scanLock", value: ScanLockResponse.make() } } as const;
 const INITIALIZED = {

@@ -3,11 +3,11 @@ import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { assert } from "../../engine/base/assert.ts";
 import { EVERYWHERE } from "../../engine/base/range.ts";
-import { ClusterData } from "../../engine/client/backup/cluster-data.ts";
-import { callPd } from "../../engine/client/backup/pd-calls.ts";
-import { DEFAULT_SIZES, type Run } from "../../engine/client/backup/ports.ts";
-import { Ending } from "../../engine/client/calls/signals.ts";
-import { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import { ClusterData } from "../../backup/core/cluster-data.ts";
+import { callPd } from "../../backup/core/pd-calls.ts";
+import { DEFAULT_SIZES, type Run } from "../../backup/core/ports.ts";
+import { Ending } from "../../client/core/calls/signals.ts";
+import { TxnClient } from "../../client/core/txn/txn-client.ts";
 import type { Node } from "../cluster/node.ts";
 import { type Site, WITHIN_MS } from "./site.ts";
 

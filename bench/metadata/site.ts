@@ -2,12 +2,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { EMPTY_KEY } from "../../engine/base/bytes.ts";
 import { buildTag, LATEST_LEVEL } from "../../engine/base/features.ts";
-import { Backoff } from "../../engine/client/calls/backoff.ts";
-import { callPd } from "../../engine/client/backup/pd-calls.ts";
-import { Cluster } from "../../engine/client/routing/cluster.ts";
+import { Backoff } from "../../client/core/calls/backoff.ts";
+import { callPd } from "../../backup/core/pd-calls.ts";
+import { Cluster } from "../../client/core/routing/cluster.ts";
 import { Store } from "../../engine/protocol/gen/metapb.ts";
 import * as pdpb from "../../engine/protocol/gen/pdpb.ts";
-import { chance, GrpcTransport, MonotonicClock } from "../../runtime/client/transport.ts";
+import { chance, GrpcTransport, MonotonicClock } from "../../client/node/transport.ts";
 import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import type { Node } from "../cluster/node.ts";
 import { MockRegions } from "./heartbeats.ts";

@@ -1,10 +1,10 @@
 /** The calls of the generator in Node.js, for Rutile and for etcd. */
 import { pathToFileURL } from "node:url";
 import { EMPTY_KEY, Key } from "../../engine/base/bytes.ts";
-import { ClientError } from "../../engine/client/errors.ts";
+import { ClientError } from "../../client/core/errors.ts";
 import * as etcd from "../../engine/protocol/gen/etcdserverpb.ts";
 import { RESOURCE_EXHAUSTED } from "../../engine/protocol/status.ts";
-import type * as Library from "../../runtime/client/index.ts";
+import type * as Library from "../../client/index.ts";
 import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import { keyOf, type Target } from "./protocol.ts";
 

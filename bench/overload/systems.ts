@@ -1,5 +1,6 @@
 /** The clusters that `overload` compares, filled with rows and confined to one core. */
-import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { moduleOf } from "../released.ts";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Key } from "../../engine/base/bytes.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
@@ -80,7 +81,7 @@ async function rutileSystem(product: Product, { directory, rows, stores }: Plan)
   const borders = starts.map((key) => encodeKey(Key(key)));
   await (stores === 1 ? splitBatch : spreadRegions)(cluster, borders);
   pin(clientCores(), cluster.pds.flatMap(pidsOf));
-  const library = join(dirname(firstCli), "client/index.js");
+  const library = fileURLToPath(moduleOf(firstCli, "client"));
   return {
     product,
     get pids() {

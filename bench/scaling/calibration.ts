@@ -1,7 +1,7 @@
 /** Compares the simulated costs with those of real processes, and measures PD's limit. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Key } from "../../engine/base/bytes.ts";
-import type { TxnClient } from "../../runtime/client/index.ts";
+import type { TxnClient } from "../../client/index.ts";
 import type { Cluster } from "../cluster/rutile.ts";
 import { rangeStarts, spreadRegions } from "../cluster/spread.ts";
 import { printTable } from "../measure.ts";

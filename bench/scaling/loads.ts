@@ -1,5 +1,5 @@
 /** The loads of `bench scaling`. The same code drives simulated and real clusters. */
-import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import type { TxnClient } from "../../client/core/txn/txn-client.ts";
 
 export const OPERATIONS = ["gets", "scans", "inserts", "updates", "transfers"] as const;
 export const DISTRIBUTIONS = ["uniform", "skewed"] as const;

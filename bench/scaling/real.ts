@@ -10,7 +10,7 @@ import {
 import { availableParallelism, tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connectTxn, type TxnClient } from "../../runtime/client/index.ts";
+import { connectTxn, type TxnClient } from "../../client/index.ts";
 import { type Cluster, type ClusterPlan, startCluster } from "../cluster/rutile.ts";
 import { scratchDirectory } from "../txn/scratch.ts";
 import { Callers, fill, imbalanceOf, type Load, measure, type Measurement } from "./loads.ts";

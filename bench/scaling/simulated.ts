@@ -5,8 +5,8 @@
  */
 import { setImmediate as drain } from "node:timers/promises";
 import * as tree from "../../engine/base/tree.ts";
-import { Cluster } from "../../engine/client/routing/cluster.ts";
-import { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import { Cluster } from "../../client/core/routing/cluster.ts";
+import { TxnClient } from "../../client/core/txn/txn-client.ts";
 import { loadOf, size } from "../../engine/placement/catalog/registry.ts";
 import { DEFAULT_CONFIG } from "../../engine/placement/config.ts";
 import { DEFAULT_LOAD, DEFAULT_STORE } from "../../engine/store/defaults.ts";

@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { waitFor } from "../cluster/processes.ts";
 import type { Cluster, Node } from "../cluster/rutile.ts";
 import { CURRENT_CLI } from "../released.ts";
-import { pdPage, regionsOf, storesOf } from "../stores/regions.ts";
+import { pdPage, regionsOf, storesOf } from "../cluster/store-regions.ts";
 import type { Meter } from "./usage.ts";
 
 const PATIENCE_MS = 3_600_000;

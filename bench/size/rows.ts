@@ -3,7 +3,7 @@
  * uniformly chosen rows. A value is a function of its row and version, so every read is checked.
  */
 import { randomBytes, randomInt } from "node:crypto";
-import type { TxnClient } from "../../runtime/client/index.ts";
+import type { TxnClient } from "../../client/index.ts";
 
 const VALUE_BYTES = 1000;
 /** The load writes blocks of adjacent keys, in scrambled order. */

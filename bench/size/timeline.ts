@@ -3,7 +3,7 @@ import type { Cluster } from "../cluster/rutile.ts";
 import { type IoCounts, noIoCounts, sumOfIo } from "../../engine/storage/io-counts.ts";
 import { ioHeader, ioRows } from "../io-counts.ts";
 import { printTable } from "../measure.ts";
-import { regionsOf } from "../stores/regions.ts";
+import { regionsOf } from "../cluster/store-regions.ts";
 import type { Rows } from "./rows.ts";
 import type { Meter } from "./usage.ts";
 

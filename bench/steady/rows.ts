@@ -1,6 +1,6 @@
 /** Rows of 1 KB, and the gets and updates of a light load on them. Every read is checked. */
 import { randomBytes, randomInt } from "node:crypto";
-import type { TxnClient } from "../../runtime/client/index.ts";
+import type { TxnClient } from "../../client/index.ts";
 import type { Operations } from "../usual/open-loop.ts";
 
 export const ROWS_PER_MIB = 1024;

@@ -2,7 +2,7 @@
  * The bank on its systems: each with the same accounts, all up at the same time, and every load in
  * turn, round by round. At the end no system may have made or lost money.
  */
-import { connectTxn } from "../../runtime/client/index.ts";
+import { connectTxn } from "../../client/index.ts";
 import { cpuSeconds } from "../cluster/cpu.ts";
 import { startCluster } from "../cluster/rutile.ts";
 import { spreadRegions } from "../cluster/spread.ts";

@@ -1,5 +1,5 @@
 /** What `npm run bench -- txn` can be told. */
-import { time, whole } from "../../runtime/cli/numbers.ts";
+import { time, whole } from "../../cli/common/numbers.ts";
 import { type Declare, listOption, regionsOption } from "../options.ts";
 
 export const EXPERIMENTS = ["transfers", "isolation"] as const;

@@ -1,10 +1,5 @@
 /** The bank on Rutile by its client: its accounts, transfers and gets. */
-import type {
-  Snapshot,
-  Transaction,
-  TransactionOptions,
-  TxnClient,
-} from "../../runtime/client/index.ts";
+import type { Snapshot, Transaction, TransactionOptions, TxnClient } from "../../client/index.ts";
 import { accountKey, OPENING_BALANCE } from "./accounts.ts";
 import type { Draw, Pair } from "./accounts.ts";
 import type { Caller, Load } from "./load.ts";

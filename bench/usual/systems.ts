@@ -2,7 +2,7 @@
 import { EMPTY_KEY, Key } from "../../engine/base/bytes.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import * as etcd from "../../engine/protocol/gen/etcdserverpb.ts";
-import { connectTxn } from "../../runtime/client/index.ts";
+import { connectTxn } from "../../client/index.ts";
 import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import { startEtcd } from "../cluster/etcd.ts";
 import { startCluster } from "../cluster/rutile.ts";

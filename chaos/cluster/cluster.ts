@@ -2,8 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type NodeProcess, startNode } from "../../admin/playground/node-process.ts";
-import { isReplicated, readRegions } from "../../admin/playground/playground.ts";
+import { type NodeProcess, startNode } from "../../playground/node-process.ts";
+import { isReplicated, readRegions } from "../../playground/playground.ts";
 import { fetchText } from "../../runtime/http/client.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { awakeMs } from "../clock.ts";

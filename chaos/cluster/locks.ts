@@ -1,11 +1,11 @@
 /** Finishes the transactions of programs that have ended, and tells how they ended. */
 import type { Key } from "../../engine/base/bytes.ts";
-import { Backoff } from "../../engine/client/calls/backoff.ts";
-import { ClientError } from "../../engine/client/errors.ts";
-import { clearLocks } from "../../engine/client/locks/lock-scan.ts";
-import { Cluster, REPEATABLE } from "../../engine/client/routing/cluster.ts";
+import { Backoff } from "../../client/core/calls/backoff.ts";
+import { ClientError } from "../../client/core/errors.ts";
+import { clearLocks } from "../../client/core/locks/lock-scan.ts";
+import { Cluster, REPEATABLE } from "../../client/core/routing/cluster.ts";
 import { CheckTxnStatusRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
-import { chance, GrpcTransport, MonotonicClock } from "../../runtime/client/transport.ts";
+import { chance, GrpcTransport, MonotonicClock } from "../../client/node/transport.ts";
 import { RunFailure } from "../failure.ts";
 
 const WITHIN_MS = 60_000;

@@ -2,11 +2,11 @@
 import { readFileSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import { parse, stringify, type TomlTable } from "smol-toml";
-import { memorySetting } from "../../admin/playground/playground.ts";
-import { loadFile } from "../../runtime/config/file.ts";
-import { preAllocProblem } from "../../runtime/config/keyspaces.ts";
-import { TIKV_SCHEMA } from "../../runtime/config/tikv-schema.ts";
-import { TIKV_UPSTREAM } from "../../runtime/config/upstream.ts";
+import { memorySetting } from "../../playground/playground.ts";
+import { loadFile } from "../../server/config/file.ts";
+import { preAllocProblem } from "../../server/config/keyspaces.ts";
+import { TIKV_SCHEMA } from "../../server/config/tikv-schema.ts";
+import { TIKV_UPSTREAM } from "../../server/config/upstream.ts";
 import { RunFailure } from "../failure.ts";
 import { decodeText } from "../../runtime/text-file.ts";
 

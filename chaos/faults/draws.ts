@@ -22,7 +22,7 @@
 import { assert } from "../../engine/base/assert.ts";
 import { baseOf, decisionsOf, seededDraws } from "../../sim/base/decisions/decisions.ts";
 import * as randoms from "../../sim/base/random.ts";
-import { retryDivisor } from "../../sim/frontends/simulation/calls/rates.ts";
+import { retryDivisor } from "../../sim/frontends/proptest/calls/rates.ts";
 import { kindsAt, softened } from "./absorbed.ts";
 import { cutCostMs } from "./acts/repeats.ts";
 import { CATALOG, type Choice, type Kind } from "./catalog.ts";

@@ -3,7 +3,7 @@ import type { Cluster } from "../cluster/cluster.ts";
 import type { Undecided } from "../cluster/locks.ts";
 import type { Intercept } from "../relay/exchange.ts";
 import { type Fault, MAX_FAULTS } from "./choices.ts";
-import type { Coverage } from "./coverage.ts";
+import type { Coverage } from "./traffic/coverage.ts";
 import type { Draw } from "./draws.ts";
 import { type Acted, Injector } from "./injector.ts";
 import type { Kind } from "./kinds.ts";

@@ -8,7 +8,7 @@
  * 5. Its success ends the waits of the faults that wait for such a call (`acts/waits.ts`).
  */
 import type { TikvCall } from "../../engine/protocol/services.ts";
-import type { ResponseFields } from "../../sim/frontends/simulation/calls/requests.ts";
+import type { ResponseFields } from "../../sim/frontends/proptest/calls/requests.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { type Intercept, isSuccess, LOST, type Outcome } from "../relay/exchange.ts";
 import type { Action } from "./acts/action.ts";

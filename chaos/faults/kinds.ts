@@ -15,7 +15,10 @@ export const GROUPS = Object.fromEntries(
   ]),
 ) as unknown as Groups;
 
-/** The kinds that all tested clients hide from a program, as `test/clients/absorbed.ts` shows. */
+/**
+ * The kinds that all tested clients hide from a program, as `test/rig/tikv-clients/absorbed.ts`
+ * shows.
+ */
 export const ABSORBED: readonly Kind[] = ["split", "merge", "move", "new-leader", "hold"];
 
 export const FAULT_NAMES: ReadonlyMap<string, readonly Kind[]> = new Map<string, readonly Kind[]>([

@@ -2,7 +2,7 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import { printable } from "../../runtime/printable.ts";
 import { clientKeyText } from "../../sim/base/trace/key-text.ts";
-import { describeRequest, NAMED_KEYS } from "../../sim/frontends/simulation/calls/requests.ts";
+import { describeRequest, NAMED_KEYS } from "../../sim/frontends/proptest/calls/requests.ts";
 import { isRead, type Target } from "./traffic/targets.ts";
 import type { Transaction } from "./traffic/transactions.ts";
 

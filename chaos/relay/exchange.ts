@@ -9,7 +9,7 @@ import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { UnaryResult } from "../../runtime/grpc/client.ts";
 import { UNAVAILABLE } from "../../runtime/grpc/status.ts";
-import { hasSucceeded } from "../../sim/frontends/simulation/calls/requests.ts";
+import { hasSucceeded } from "../../sim/frontends/proptest/calls/requests.ts";
 
 /** A failure of a batched call breaks its stream, because a batch has no status for one call. */
 export type Outcome = UnaryResult<unknown>;

@@ -13,7 +13,7 @@ import { choosing, type Handler, type ServerCall } from "../../runtime/grpc/serv
 import { createGrpcServer, type GrpcServer } from "../../runtime/grpc/server.ts";
 import { listen, type Listener, type Listening } from "../../runtime/network/demux.ts";
 import { accepts } from "../../runtime/network/probes.ts";
-import { methodName } from "../../runtime/service/handler.ts";
+import { methodName } from "../../server/service/handler.ts";
 import { RunFailure } from "../failure.ts";
 import { BatchStream } from "./batch-stream.ts";
 import {

@@ -3,7 +3,7 @@ import { describeProtections } from "../cluster/protections.ts";
 import { constants } from "node:os";
 import { RunFailure } from "../failure.ts";
 import { drawing } from "../faults/draws.ts";
-import { describeCoverage } from "../faults/coverage.ts";
+import { describeCoverage } from "../faults/traffic/coverage.ts";
 import type { Acted } from "../faults/injection.ts";
 import { mixOf, sizeFor } from "../faults/kinds.ts";
 import { describeStart, headline } from "../report.ts";

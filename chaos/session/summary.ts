@@ -1,7 +1,7 @@
 /** Adds up the runs of the seeds, and groups their failures by the tests that failed. */
 import { describeProtections, type Protection } from "../cluster/protections.ts";
 import { Omissions } from "../faults/absorbed.ts";
-import { addCoverage, describeCoverage, NO_COVERAGE } from "../faults/coverage.ts";
+import { addCoverage, describeCoverage, NO_COVERAGE } from "../faults/traffic/coverage.ts";
 import { type Kind, KINDS } from "../faults/kinds.ts";
 import { counted, describeCounts } from "../report.ts";
 import type { Result } from "../run.ts";

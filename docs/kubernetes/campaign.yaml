@@ -51,7 +51,7 @@ spec:
           args:
             - |
               trap 'kill -TERM $! || exit 143; stopped=1' TERM
-              node dist/runtime/cli.js sim all --hours 2 --jobs 2 \
+              node dist/cli/main.js sim all --hours 2 --jobs 2 \
                 --shard "$JOB_COMPLETION_INDEX/$SHARDS" --dir "/campaigns/$JOB_COMPLETION_INDEX" &
               sim=$!
               wait $sim; status=$?

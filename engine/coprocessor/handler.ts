@@ -3,7 +3,7 @@ import type { Key } from "../base/bytes.ts";
 import type { KeyRange } from "../base/range.ts";
 import type { MessageCodec } from "../protocol/codec.ts";
 import { createReader, MAX_REQUEST_FIELDS } from "../protocol/reader.ts";
-import type { Steps } from "./expression/budget.ts";
+import type { Steps } from "./evaluation/budget.ts";
 import type { EvalPorts } from "./expression/ports.ts";
 import { reject } from "./failure.ts";
 import type { Meter } from "./meter.ts";

@@ -16,7 +16,7 @@ import { LOOKUP_WORK } from "../storage/read-budget.ts";
 import { analyze } from "./analyze/analyze.ts";
 import { checksum } from "./checksum.ts";
 import { BATCH_ROWS } from "./executors/batch.ts";
-import type { Steps } from "./expression/budget.ts";
+import type { Steps } from "./evaluation/budget.ts";
 import type { EvalPorts } from "./expression/ports.ts";
 import { reject, RequestFailure } from "./failure.ts";
 import { type Environment, type Handler, RequestType } from "./handler.ts";

@@ -1,5 +1,5 @@
 /** Counts the work and the memory of one request. */
-import { EvalBudget } from "./expression/budget.ts";
+import { EvalBudget } from "./evaluation/budget.ts";
 import { reject } from "./failure.ts";
 import type { Value } from "./types/value.ts";
 

@@ -16,15 +16,15 @@ import { Output } from "./executors/output.ts";
 import { executorOf, lacksBody, rowWorkOf } from "./executors/plan.ts";
 import type { Scope } from "./executors/scope.ts";
 import { readOptionsOf, TableRows } from "./executors/table-scan.ts";
-import type { Steps } from "./expression/budget.ts";
-import { type EvalContext, evalContext } from "./expression/context.ts";
+import type { Steps } from "./evaluation/budget.ts";
+import { type EvalContext, evalContext } from "./evaluation/context.ts";
 import type { Warning } from "./expression/settings.ts";
 import { reject } from "./failure.ts";
 import { decodePlan, type Environment, type Handler } from "./handler.ts";
 import type { Meter } from "./meter.ts";
 import { Scanner } from "./scan/scanner.ts";
 import { bytesOf } from "./text/utf8.ts";
-import { requestZone } from "./time/zone.ts";
+import { requestZone } from "./evaluation/zone.ts";
 
 const MAX_EXECUTORS = 256;
 

@@ -5,7 +5,7 @@
  * The catalog of a new cluster, or of a release before 0.11.0, is below `OLDEST_LEVEL`. Its leader
  * raises it ahead of all its other commands, whose effects depend on the level. It need not ask the
  * nodes: a member starts on such a directory only while no older node runs
- * (`runtime/node/older-nodes.ts`).
+ * (`server/node/older-nodes.ts`).
  */
 import {
   type FeatureLevel,

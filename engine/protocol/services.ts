@@ -63,7 +63,7 @@ export type FeedCall = CallOf<ChangeDataMethods>;
 export type FeedReply = ReplyOf<ChangeDataMethods>;
 /** What reaches a store as a stream. */
 export type StoreStreamCall = ImportCall | FeedCall;
-/** Downloads are served beside the store (`engine/br/`). */
+/** Downloads are served beside the store (`backup/core/br/`). */
 type ImportMethods = Omit<ImportSstMethods, "Download" | "SetDownloadSpeedLimit">;
 export type ImportCall = CallOf<ImportMethods>;
 export type ImportReply = ReplyOf<ImportMethods>;

@@ -8,7 +8,7 @@ import { type RegionError, regionNotFound, undetermined } from "./errors.ts";
 import { stageRecord } from "./records.ts";
 import { cancelGeneration } from "./snapshot/generation.ts";
 import { encodeTombstone } from "./meta.ts";
-import { isMergeSource } from "./merge/state.ts";
+import { isMergeSource } from "./merge-state.ts";
 import { pendingSplit } from "./pending-split.ts";
 import { refuseReads } from "./reads.ts";
 import { fail } from "./propose.ts";

@@ -18,7 +18,7 @@ import { dropProposal, noteProposed, type Proposal } from "./propose.ts";
 import { dropReads, noteReadIndex, serveReads } from "./reads.ts";
 import { stageRecord } from "./records.ts";
 import { type Replica, regionId, withRaft } from "./replica.ts";
-import { install } from "./snapshot/restore.ts";
+import { install } from "./restore-snapshot.ts";
 import { startSending } from "./snapshot/send.ts";
 import { noteProblem, type Turn } from "./turn.ts";
 import { slice } from "../raft/log.ts";

@@ -16,7 +16,7 @@ import {
   expectList,
   type Wire,
 } from "../base/wire.ts";
-import { readTable, tableToTuple } from "../storage/lsm/manifest/table-codec.ts";
+import { readTable, tableToTuple } from "../storage/table-codec.ts";
 import type { IngestionId } from "../storage/lsm/types.ts";
 import type { TableMeta } from "../storage/table/types.ts";
 import type { Piece } from "./types.ts";

@@ -13,7 +13,7 @@ import { type IngestEntry, tupleEntryIn } from "./command.ts";
 import { recordGap } from "./feed-gaps.ts";
 import { takeOutOfService } from "./quarantine.ts";
 import { regionId, type Replica } from "./replica.ts";
-import { applyStateOf } from "./snapshot/restore.ts";
+import { applyStateOf } from "./restore-snapshot.ts";
 import type { Turn } from "./turn.ts";
 
 /** The tables that `entry` ingests, if any. */

@@ -10,7 +10,7 @@ import type { RegionId } from "../base/ids.ts";
 import type { Wire } from "../base/wire.ts";
 import { Region } from "../protocol/gen/metapb.ts";
 import type { Tombstone } from "./registry.ts";
-import { mergeFields, type MergeState, readMergeState } from "./merge/state.ts";
+import { mergeFields, type MergeState, readMergeState } from "./merge-state.ts";
 import { type AppliedWrites, readAppliedWrites, withWritesField } from "./applied-writes.ts";
 
 export type ReplicaMeta =

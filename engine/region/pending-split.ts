@@ -9,7 +9,7 @@ import { LogPosition, type Region } from "../protocol/gen/metapb.ts";
 import { entryAt, termAt } from "../raft/log.ts";
 import { type SplitEntry, tupleEntryIn } from "./command.ts";
 import { epochOf, peerById, peerIdOf } from "./descriptor.ts";
-import { isMergeSource } from "./merge/state.ts";
+import { isMergeSource } from "./merge-state.ts";
 import { type Replica, withReplica } from "./replica.ts";
 import type { Turn } from "./turn.ts";
 

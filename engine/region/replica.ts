@@ -10,7 +10,7 @@ import type { FileName } from "../storage/disk.ts";
 import { idOf, peerById, storeIdOf } from "./descriptor.ts";
 import type { SnapshotHead } from "./snapshot/head.ts";
 import type { Receipt, Window } from "./transfer.ts";
-import type { Merging } from "./merge/state.ts";
+import type { Merging } from "./merge-state.ts";
 import type { ExtractJob } from "../storage/lsm/types.ts";
 import type { RawEntry, WriteEntry } from "./command.ts";
 import type { AppliedWrites } from "./applied-writes.ts";

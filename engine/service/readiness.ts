@@ -13,7 +13,7 @@ import {
 } from "../protocol/gen/kvrpcpb.ts";
 import { leader } from "../raft/query.ts";
 import { isDetached } from "../region/detached.ts";
-import { isMergeSource } from "../region/merge/state.ts";
+import { isMergeSource } from "../region/merge-state.ts";
 import * as engine from "../store/index.ts";
 import type { Replica, StoreState } from "../store/index.ts";
 import type { Server, Timers } from "./ports.ts";

@@ -23,10 +23,10 @@ import {
   retryLog,
   skipRemoval,
 } from "./log/lane.ts";
-import { enterTreeInput } from "./lsm/inputs.ts";
-import { failTreeWrite, finishTreeWrite } from "./lsm/lane.ts";
+import { enterTreeInput } from "./lsm-scheduler/inputs.ts";
+import { failTreeWrite, finishTreeWrite } from "./lsm-scheduler/lane.ts";
 import { isIdle } from "./lsm/state.ts";
-import { beginTreeWork } from "./lsm/work.ts";
+import { beginTreeWork } from "./lsm-scheduler/work.ts";
 import { withLog, withTree } from "./state.ts";
 import type { StorageState } from "./state.ts";
 import type { StorageEffect, StorageInput } from "./types.ts";

@@ -17,7 +17,7 @@ import { slice } from "../raft/log.ts";
 import { decodeWrite } from "../mvcc/record/write.ts";
 import { keyOfVersion, decodeKey } from "../mvcc/keys.ts";
 import { isInitialized } from "../region/descriptor.ts";
-import type { TableReader } from "../storage/lsm/reading/stack.ts";
+import type { TableReader } from "../storage/lsm/memtable/stack.ts";
 import { stackView } from "../storage/lsm/reading/view.ts";
 import { ReadBudget } from "../storage/read-budget.ts";
 import { stackOf } from "../storage/state.ts";

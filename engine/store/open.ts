@@ -28,7 +28,7 @@ import {
   withReplica,
 } from "../region/replica.ts";
 import { noReplicas, type Replicas } from "../region/registry.ts";
-import { ingestSnapshot, stayBehind } from "../region/snapshot/restore.ts";
+import { ingestSnapshot, stayBehind } from "../region/restore-snapshot.ts";
 import { decodeHead } from "../region/snapshot/head.ts";
 import type { ApplyState } from "../storage/lsm/types.ts";
 import { open as openStorage } from "../storage/open.ts";
@@ -43,7 +43,7 @@ import type { StoreState } from "./state.ts";
 import type { StoreEffect, StoreConfig } from "./types.ts";
 import { closeTurn, openTurn } from "./working-copy.ts";
 import type { StoreTurn } from "./turn.ts";
-import { type MergeState, type Merging, mergingFrom } from "../region/merge/state.ts";
+import { type MergeState, type Merging, mergingFrom } from "../region/merge-state.ts";
 import { initialSpaceState } from "./space/state.ts";
 import { NO_EMPTY_RANGES } from "../mvcc/read/empty-ranges.ts";
 import { EMPTY_POOL } from "./reads/state.ts";

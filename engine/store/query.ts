@@ -7,7 +7,7 @@ import type { KeyKinds } from "../protocol/gen/pdpb.ts";
 import { members } from "../raft/configuration.ts";
 import { configuration, isLeader } from "../raft/query.ts";
 import { type Damaged, type Replica, regionId } from "../region/replica.ts";
-import type { TableReader } from "../storage/lsm/reading/stack.ts";
+import type { TableReader } from "../storage/lsm/memtable/stack.ts";
 import { stackView } from "../storage/lsm/reading/view.ts";
 import { mayHaveAny } from "../storage/lsm/size-estimates.ts";
 import { stackOf } from "../storage/state.ts";

@@ -10,7 +10,7 @@ import { expireReads } from "../region/reads.ts";
 import { logCommit } from "../region/records.ts";
 import { regionId, type Replica } from "../region/replica.ts";
 import { tickReceiving } from "../region/snapshot/receive.ts";
-import { canRestore } from "../region/snapshot/restore.ts";
+import { canRestore } from "../region/restore-snapshot.ts";
 import { tickSending } from "../region/snapshot/send.ts";
 import { awaitsRetry } from "../storage/lsm/pressure.ts";
 import { tickRecovery } from "./recovery/rounds.ts";

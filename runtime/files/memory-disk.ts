@@ -19,7 +19,7 @@ import type {
   ReadInput,
   WriteEffect,
 } from "../../engine/storage/disk.ts";
-import { machineBytes } from "../config/memory.ts";
+import { machineBytes } from "../memory.ts";
 import { inMicrotask } from "../microtask.ts";
 import type { Done } from "./disk.ts";
 import type { NodeDisk } from "./node-disk.ts";

@@ -11,7 +11,7 @@ import { decodeWrite, isChange } from "../../engine/mvcc/record/write.ts";
 import { entryAt } from "../../engine/raft/log.ts";
 import { decodeEntry, type WriteEntry } from "../../engine/region/command.ts";
 import { epochOf, isInitialized, overlaps } from "../../engine/region/descriptor.ts";
-import { isMergeSource } from "../../engine/region/merge/state.ts";
+import { isMergeSource } from "../../engine/region/merge-state.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import type { KvOperation } from "../../engine/storage/types.ts";
 import type { KvView } from "../../engine/storage/view.ts";
@@ -20,7 +20,7 @@ import { damagedReplicas } from "../cluster/injected-damage.ts";
 import { REPLICA_CHANGED } from "../kernel/events.ts";
 import { emit, on } from "../kernel/run-state.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
-import { publishedOf } from "./published/state.ts";
+import { publishedOf } from "./published-state.ts";
 import {
   type ArchivedGap,
   archiveOf,

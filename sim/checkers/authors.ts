@@ -6,7 +6,7 @@
  */
 import { inRange, type Key } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
-import type { ClientEvent } from "../../engine/client/events.ts";
+import type { ClientEvent } from "../../client/core/events.ts";
 import {
   type DeleteRangeRequest,
   Op,

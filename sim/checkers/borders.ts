@@ -10,7 +10,7 @@ import type { StoreState } from "../../engine/store/state.ts";
 import { STORE_STEPPED, type StoreTransition } from "../kernel/events.ts";
 import { on } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
-import { verify } from "./published/step.ts";
+import { verify } from "./published-step.ts";
 import { type CheckName, checkName, skipped } from "./verdict.ts";
 
 export const BORDERS: CheckName = checkName("borders");

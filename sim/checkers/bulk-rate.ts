@@ -3,7 +3,7 @@ import { readClock } from "../clock/clock.ts";
 import { STORE_STEPPED, type StoreTransition } from "../kernel/events.ts";
 import { on, perRun } from "../kernel/run-state.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
-import { replicaIn, verify } from "./published/step.ts";
+import { replicaIn, verify } from "./published-step.ts";
 import { checkName } from "./verdict.ts";
 
 const CHECK = checkName("bulk rate");

@@ -1,6 +1,6 @@
 /** A client that has been given a region never calls another cluster, or uses its timestamps. */
 import { composeTimestamp, physicalOf, Timestamp } from "../../engine/base/timestamp.ts";
-import { startTsOf } from "../../engine/client/pd/leader-finder.ts";
+import { startTsOf } from "../../client/core/pd/leader-finder.ts";
 import type { RequestHeader, TsoResponse } from "../../engine/protocol/gen/pdpb.ts";
 import type { PdCall, TikvCall } from "../../engine/protocol/services.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";

@@ -3,8 +3,8 @@
  * docs/design/035-change-feed.md. It shares no code with the client library's consumer.
  */
 import { escaped, inRange, type Key } from "../../engine/base/bytes.ts";
-import type { FeedChange } from "../../engine/client/feed/consumer.ts";
-import type { FeedStream } from "../../engine/client/ports.ts";
+import type { FeedChange } from "../../client/core/feed/consumer.ts";
+import type { FeedStream } from "../../client/core/ports.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import type { ChangeDataEvent, Event_Row } from "../../engine/protocol/gen/cdcpb.ts";
 import { Event_LogType, Event_Row_OpType } from "../../engine/protocol/gen/cdcpb.ts";

@@ -5,14 +5,14 @@
  */
 import { escaped, inRange, type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
-import type { FeedChange } from "../../engine/client/feed/consumer.ts";
+import type { FeedChange } from "../../client/core/feed/consumer.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
-import type { WatchEvent } from "../../engine/client/feed/watch.ts";
+import type { WatchEvent } from "../../client/core/feed/watch.ts";
 import type { ClientKeyspace } from "../cluster/keyspaces.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
 import { recordCopy } from "./backups.ts";
-import { publishedOf } from "./published/state.ts";
+import { publishedOf } from "./published-state.ts";
 import { passed, skipped, violated } from "./verdict.ts";
 import { archiveOf, countUpTo, isSame, isSamePut, NEVER, valueAt } from "./version-archive.ts";
 

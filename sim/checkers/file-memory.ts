@@ -1,5 +1,5 @@
 /** The files of backups and restores stay within a store's memory for them, and get it in order. */
-import type { HeldFile } from "../../engine/br/file-admission.ts";
+import type { HeldFile } from "../../backup/core/br/file-admission.ts";
 import type { World } from "../kernel/world.ts";
 import { checkName, passed, violated } from "./verdict.ts";
 

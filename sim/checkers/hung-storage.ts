@@ -1,5 +1,5 @@
 /** A store whose backup storage hangs answers in time for the file to pass through the command. */
-import type { Clock } from "../../engine/client/ports.ts";
+import type { Clock } from "../../client/core/ports.ts";
 import { HUNG_MS } from "../cluster/backup-storage.ts";
 import type { World } from "../kernel/world.ts";
 import { checkName, passed, violated } from "./verdict.ts";

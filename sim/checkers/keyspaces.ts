@@ -5,7 +5,7 @@
  */
 import { escaped, type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import type { KeyMode } from "../../engine/base/keyspace.ts";
-import type { KeyValue } from "../../engine/client/bytes.ts";
+import type { KeyValue } from "../../client/core/bytes.ts";
 import { watchedKeyspace } from "../cluster/keyspaces.ts";
 import type { World } from "../kernel/world.ts";
 import { RESTORED_PREFIX } from "./backups.ts";

@@ -12,7 +12,7 @@ import { creditedRaft } from "../../engine/region/support.ts";
 import { readClock } from "../clock/clock.ts";
 import type { World } from "../kernel/world.ts";
 import { type Group, judge, type Member, nameOf, type PeerChange, staysLeader } from "./group.ts";
-import { replicaIn } from "./published/step.ts";
+import { replicaIn } from "./published-step.ts";
 import { passed } from "./verdict.ts";
 
 /** Looks for other lease holders where `member` has just begun to lead or committed something. */

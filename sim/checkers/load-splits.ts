@@ -3,7 +3,7 @@ import { SPLIT_TO_SPREAD } from "../../engine/store/load/split.ts";
 import { STORE_STEPPED, type StoreTransition } from "../kernel/events.ts";
 import { on } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
-import { type Problem, verify } from "./published/step.ts";
+import { type Problem, verify } from "./published-step.ts";
 import { type CheckName, checkName } from "./verdict.ts";
 
 export const LOAD_SPLITS: CheckName = checkName("load splits");

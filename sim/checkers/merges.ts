@@ -24,7 +24,7 @@ import { maxTsOf } from "../../engine/mvcc/calls.ts";
 import type { TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { isSynced } from "../../engine/store/timestamps/max-ts.ts";
 import { isLeader } from "../../engine/raft/query.ts";
-import { isMergeFlushed, isMergeSource } from "../../engine/region/merge/state.ts";
+import { isMergeFlushed, isMergeSource } from "../../engine/region/merge-state.ts";
 import { groupChecker } from "./group.ts";
 import { on, perRun } from "../kernel/run-state.ts";
 import { REPLICA_CHANGED, REPLICA_REMOVED } from "../kernel/events.ts";

@@ -27,7 +27,7 @@ import { on } from "../kernel/run-state.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { historiesOf } from "./durability/acknowledged.ts";
 import { DURABLE_COPIES, isInEveryQuorum } from "./durability/quorums.ts";
-import { verify } from "./published/step.ts";
+import { verify } from "./published-step.ts";
 import { checkLackingTables } from "./staging.ts";
 import { passed, violated, skipped } from "./verdict.ts";
 import { archiveOf } from "./version-archive.ts";

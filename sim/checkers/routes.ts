@@ -4,7 +4,7 @@ import type { RegionResponse } from "../../engine/protocol/gen/pdpb.ts";
 import { PLACEMENT_STEPPED } from "../kernel/events.ts";
 import { on } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
-import { type Problem, verify } from "./published/step.ts";
+import { type Problem, verify } from "./published-step.ts";
 import { type CheckName, checkName } from "./verdict.ts";
 
 export const ROUTES: CheckName = checkName("routes");

@@ -4,7 +4,7 @@
  * it enters the version archive, against PD's safe point at that time.
  */
 import { escaped } from "../../engine/base/bytes.ts";
-import type { Ports } from "../../engine/client/ports.ts";
+import type { Ports } from "../../client/core/ports.ts";
 import type { KeyspaceScope } from "../../engine/protocol/gen/pdpb.ts";
 import type { PdCall } from "../../engine/protocol/services.ts";
 import type { World } from "../kernel/world.ts";

@@ -8,7 +8,7 @@ import type { SafeTimestamp } from "../../engine/region/types.ts";
 import { isAbandoned } from "../cluster/injected-damage.ts";
 import { on, type PerRun, perRun } from "../kernel/run-state.ts";
 import type { World } from "../kernel/world.ts";
-import { publishedOf } from "./published/state.ts";
+import { publishedOf } from "./published-state.ts";
 import { passed, skipped, violated } from "./verdict.ts";
 import { type ArchivedVersion, archiveOf, COMMIT_ARCHIVED } from "./version-archive.ts";
 

@@ -18,7 +18,7 @@ import { readClock } from "../clock/clock.ts";
 import { readerOf } from "../disk/reader.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { tablesOf } from "./named-tables.ts";
-import { type Problem, verify } from "./published/step.ts";
+import { type Problem, verify } from "./published-step.ts";
 import { atEnd, checkName, passed, violated } from "./verdict.ts";
 
 const CHECK = checkName("damaged exports");

@@ -13,7 +13,7 @@ import { isSameIngestion } from "../../engine/storage/lsm/staged.ts";
 import type { IngestionId } from "../../engine/storage/lsm/types.ts";
 import { tableFile } from "../../engine/storage/table/file.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
-import { type StoreStep, verify } from "./published/step.ts";
+import { type StoreStep, verify } from "./published-step.ts";
 import { passed, violated } from "./verdict.ts";
 import { perRun } from "../kernel/run-state.ts";
 

@@ -4,7 +4,7 @@ import { slice, termAt } from "../../engine/raft/log.ts";
 import { decodeEntry } from "../../engine/region/command.ts";
 import { epochOf } from "../../engine/region/descriptor.ts";
 import { isDetached } from "../../engine/region/detached.ts";
-import { isMergeSource } from "../../engine/region/merge/state.ts";
+import { isMergeSource } from "../../engine/region/merge-state.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import { skippingView } from "../../engine/storage/lsm/reading/skipping.ts";
 import { stackOf } from "../../engine/storage/state.ts";

@@ -15,7 +15,7 @@ import { STORE_STEPPED, type StoreTransition } from "../kernel/events.ts";
 import { on } from "../kernel/run-state.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { expectedFailures } from "./failures.ts";
-import { verify } from "./published/step.ts";
+import { verify } from "./published-step.ts";
 import { passProblem } from "./variants/damage.ts";
 import { atEnd, type CheckName, checkName, passed, violated } from "./verdict.ts";
 

@@ -1,6 +1,6 @@
 /**
  * The settings of simulated servers: the engine's defaults, with the seed's sizes, times and
- * switches. `test/sim/config-rules.ts` says how each field may differ from production.
+ * switches. `test/rig/sim/config-rules.ts` says how each field may differ from production.
  */
 import type { PeerId } from "../../engine/base/ids.ts";
 import { nodeLabels } from "../../engine/base/node-labels.ts";

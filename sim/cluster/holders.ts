@@ -1,5 +1,5 @@
 /** The connections and raw clients of a run. The audit of leaks waits for what they hold. */
-import type { Cluster } from "../../engine/client/routing/cluster.ts";
+import type { Cluster } from "../../client/core/routing/cluster.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 import type { Machine, World } from "../kernel/world.ts";
 

@@ -4,7 +4,7 @@
  */
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { Replica } from "../../engine/region/replica.ts";
-import { replicaIn } from "../checkers/published/step.ts";
+import { replicaIn } from "../checkers/published-step.ts";
 import { later } from "../cluster/later.ts";
 import { requestDirectly } from "../cluster/splits.ts";
 import { IS_OPEN, pendingLockOf, type Window, WINDOWS } from "../cluster/windows.ts";

@@ -81,7 +81,7 @@ const TRANSACTIONAL: readonly string[] = [
   "answer Tso",
 ];
 
-/** Locks live three seconds at least (`engine/client/txn/transaction.ts`). */
+/** Locks live three seconds at least (`client/core/txn/transaction.ts`). */
 const BEYOND_LOCKS = [
   { type: "uniform", lowUs: 500_000, highUs: 4_000_000 },
   { type: "uniform", lowUs: 3_000_000, highUs: 12_000_000 },

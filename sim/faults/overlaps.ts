@@ -4,7 +4,7 @@
  */
 import { drawsOf } from "../base/decisions/decisions.ts";
 import { between, pick } from "../base/random.ts";
-import { replicaIn } from "../checkers/published/step.ts";
+import { replicaIn } from "../checkers/published-step.ts";
 import { later } from "../cluster/later.ts";
 import type { TriggeredFault } from "./definition.ts";
 import { drawMerge } from "./merges.ts";

@@ -1,5 +1,5 @@
 /**
- * An operator restarts a server as `runtime/node/` stops it. A store first hands over its leaders.
+ * An operator restarts a server as `server/node/` stops it. A store first hands over its leaders.
  * The server then refuses new connections, and answers the calls that it has read.
  */
 import { isDrained } from "../../engine/store/index.ts";

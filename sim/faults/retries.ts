@@ -8,7 +8,7 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import { epochOf } from "../../engine/region/descriptor.ts";
 import type { Replica } from "../../engine/region/replica.ts";
-import { replicaIn } from "../checkers/published/step.ts";
+import { replicaIn } from "../checkers/published-step.ts";
 import { nodesOf } from "../cluster/targets.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { addHold, cut, mend } from "../network/network.ts";

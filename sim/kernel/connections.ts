@@ -3,7 +3,7 @@
  * its name led to, until that server stops or the caller reconnects. Only connections to a wrong
  * server have state, so a run without the faults of `faults/connections.ts` pays nothing.
  */
-import type { Answer } from "../../engine/client/ports.ts";
+import type { Answer } from "../../client/core/ports.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import { isAlive } from "./inbox.ts";
 import { emit, eventType, type EventType, type PerRun, perRun } from "./run-state.ts";

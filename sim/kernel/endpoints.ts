@@ -1,5 +1,5 @@
 /** Translates between the client library's endpoints and answers and the simulator's. */
-import type { Answer } from "../../engine/client/ports.ts";
+import type { Answer } from "../../client/core/ports.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import type { Machine, Outcome, World } from "./world.ts";
 

@@ -21,7 +21,7 @@ export function failSimulator({ checks }: World, cause: unknown): void {
 }
 
 /**
- * The bundle has no paths of modules. `tools/bundle.mjs` replaces this text by the lines that
+ * The bundle has no paths of modules. `scripts/bundle.mjs` replaces this text by the lines that
  * checkers have there, each as `FILE:FIRST-LAST`.
  */
 const BUNDLED_CHECKERS = "the lines of checkers in the bundle";

@@ -1,8 +1,8 @@
 /** Makes client calls, and checks the error and the duration of each against the manual. */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
-import type { ClientError, FailureReason } from "../../engine/client/errors.ts";
-import type { Signal } from "../../engine/client/ports.ts";
-import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import type { ClientError, FailureReason } from "../../client/core/errors.ts";
+import type { Signal } from "../../client/core/ports.ts";
+import type { TxnClient } from "../../client/core/txn/txn-client.ts";
 import { type Defined, type Drawn, withoutUndefinedBounds } from "./arguments.ts";
 import { type Arbitrary, oneof, record } from "./fast-check.ts";
 import type { Causes, History, Span } from "./history.ts";

@@ -1,6 +1,6 @@
 /** A generator for each method of a client and of a snapshot. */
-import type { Snapshot } from "../../engine/client/reads/snapshot.ts";
-import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import type { Snapshot } from "../../client/core/reads/snapshot.ts";
+import type { TxnClient } from "../../client/core/txn/txn-client.ts";
 import {
   anyKey,
   anyMoment,

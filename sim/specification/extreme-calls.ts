@@ -1,8 +1,8 @@
 /** The operations of callers that draw extreme arguments (`extremes.ts`), and their client. */
 import { type Key, keyToBytes } from "../../engine/base/bytes.ts";
-import type { RawClient } from "../../engine/client/raw/raw-client.ts";
-import { Snapshot } from "../../engine/client/reads/snapshot.ts";
-import { Transaction } from "../../engine/client/txn/transaction.ts";
+import type { RawClient } from "../../client/core/raw/raw-client.ts";
+import { Snapshot } from "../../client/core/reads/snapshot.ts";
+import { Transaction } from "../../client/core/txn/transaction.ts";
 import { anyKey } from "./arguments.ts";
 import { anyOf, type Caller, generator, type Generator, reasonOf } from "./caller.ts";
 import { CLIENT_CALLS, writeAlone } from "./client-calls.ts";

@@ -1,5 +1,5 @@
 /** What the callers of one run have asked and been told, in the order in which the calls ended. */
-import type { TransactionOptions } from "../../engine/client/writes/transaction-options.ts";
+import type { TransactionOptions } from "../../client/core/writes/transaction-options.ts";
 
 /** Watches take a second each, and a bound holds only for keys that nobody else locks. */
 export type Role = "calls" | "watches" | "own keys";

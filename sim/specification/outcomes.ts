@@ -1,7 +1,7 @@
 /**
  * Asks an `undetermined` error for the outcome of its commit. The judge checks it like any other.
  */
-import type { ClientError, CommitOutcome, FailureReason } from "../../engine/client/errors.ts";
+import type { ClientError, CommitOutcome, FailureReason } from "../../client/core/errors.ts";
 import type { Drawn, OptionsOf } from "./arguments.ts";
 import { type Caller, describe, ignore, isClientError } from "./caller.ts";
 

@@ -1,5 +1,5 @@
 /** The errors and the time of a call that runs a coprocessor plugin in each region of a range. */
-import type { CoprocessorOptions } from "../../engine/client/raw/coprocessor.ts";
+import type { CoprocessorOptions } from "../../client/core/raw/coprocessor.ts";
 import type { Drawn } from "./arguments.ts";
 import { type Caller, describe, PAGED, type Rule } from "./caller.ts";
 import { explainedMs } from "./waits.ts";

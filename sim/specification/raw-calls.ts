@@ -1,5 +1,5 @@
 /** A generator for each method of a raw client. Results are judged at once. */
-import type { RawClient } from "../../engine/client/raw/raw-client.ts";
+import type { RawClient } from "../../client/core/raw/raw-client.ts";
 import {
   anyKey,
   anySize,

@@ -1,5 +1,5 @@
 /** What the raw keys of one caller may hold. Its calls run one after another. */
-import type { RawClient, RawOptions } from "../../engine/client/raw/raw-client.ts";
+import type { RawClient, RawOptions } from "../../client/core/raw/raw-client.ts";
 import { KEYS, ROOT } from "./arguments.ts";
 import { EXTREME_KEYS, LONGEST_KEY, MAX_RAW_KEY_BYTES } from "./extremes.ts";
 import type { Span } from "./history.ts";

@@ -1,9 +1,9 @@
 /** The reads that clients, snapshots and transactions have in common. */
-import type { KeyValue } from "../../engine/client/bytes.ts";
-import type { Signal } from "../../engine/client/ports.ts";
-import type { Snapshot } from "../../engine/client/reads/snapshot.ts";
-import type { Transaction } from "../../engine/client/txn/transaction.ts";
-import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import type { KeyValue } from "../../client/core/bytes.ts";
+import type { Signal } from "../../client/core/ports.ts";
+import type { Snapshot } from "../../client/core/reads/snapshot.ts";
+import type { Transaction } from "../../client/core/txn/transaction.ts";
+import type { TxnClient } from "../../client/core/txn/txn-client.ts";
 import {
   anyKey,
   CALL,

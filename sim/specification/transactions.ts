@@ -1,9 +1,9 @@
 /** The calls of a transaction, and the ways to begin and end one. */
-import type { CommitOutcome, FailureReason } from "../../engine/client/errors.ts";
-import type { Signal } from "../../engine/client/ports.ts";
-import type { Transaction } from "../../engine/client/txn/transaction.ts";
-import type { TransactionOptions } from "../../engine/client/writes/transaction-options.ts";
-import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import type { CommitOutcome, FailureReason } from "../../client/core/errors.ts";
+import type { Signal } from "../../client/core/ports.ts";
+import type { Transaction } from "../../client/core/txn/transaction.ts";
+import type { TransactionOptions } from "../../client/core/writes/transaction-options.ts";
+import type { TxnClient } from "../../client/core/txn/txn-client.ts";
 import {
   anyKey,
   anySize,

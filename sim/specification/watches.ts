@@ -1,5 +1,5 @@
 /** A watch, which must deliver a write that its caller makes after the call. */
-import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import type { TxnClient } from "../../client/core/txn/txn-client.ts";
 import { type Drawn, type OptionsOf, selectionOf } from "./arguments.ts";
 import {
   type Caller,

@@ -12,7 +12,7 @@ import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { Replica } from "../../engine/region/replica.ts";
 import { isCopy } from "../checkers/backups.ts";
-import { publishedOf } from "../checkers/published/state.ts";
+import { publishedOf } from "../checkers/published-state.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { contextOf } from "../cluster/replicas.ts";
 import type { World } from "../kernel/world.ts";

@@ -5,7 +5,7 @@
  * fixes.
  */
 import { assert } from "../../engine/base/assert.ts";
-import type { Answer, CallOptions, Ports, Signal } from "../../engine/client/ports.ts";
+import type { Answer, CallOptions, Ports, Signal } from "../../client/core/ports.ts";
 import type { PdCall, PdReply, TikvCall, TikvReply } from "../../engine/protocol/services.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import {
@@ -32,11 +32,11 @@ import { serviceOf } from "../kernel/request-path.ts";
 import { beginCall } from "../kernel/transport.ts";
 import { batchingTimestamps } from "./timestamp-batching.ts";
 import { noteRead } from "../checkers/merges.ts";
-import { simulatedFeed } from "./feed/stream.ts";
+import { simulatedFeed } from "./feed-stream.ts";
 import { memberAt, answerOf } from "../kernel/endpoints.ts";
 import { reached } from "../cluster/coverage-points.ts";
 import { clientState } from "../cluster/client-state.ts";
-import { publishedOf } from "../checkers/published/state.ts";
+import { publishedOf } from "../checkers/published-state.ts";
 import { CONNECT_FAILED, CONNECT_FAILS_MS, Connections } from "../kernel/connections.ts";
 
 /** A connection on which nothing has come for so long is given up, whatever the caller allows. */

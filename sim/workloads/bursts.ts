@@ -3,12 +3,12 @@
  * or have little time. It also runs rival transactions that lock the same keys in batches.
  */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
-import type { Ports } from "../../engine/client/ports.ts";
-import { RawClient } from "../../engine/client/raw/raw-client.ts";
-import { Ending } from "../../engine/client/calls/signals.ts";
-import type { ReadOptions } from "../../engine/client/reads/snapshot.ts";
-import type { Transaction } from "../../engine/client/txn/transaction.ts";
-import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import type { Ports } from "../../client/core/ports.ts";
+import { RawClient } from "../../client/core/raw/raw-client.ts";
+import { Ending } from "../../client/core/calls/signals.ts";
+import type { ReadOptions } from "../../client/core/reads/snapshot.ts";
+import type { Transaction } from "../../client/core/txn/transaction.ts";
+import type { TxnClient } from "../../client/core/txn/txn-client.ts";
 import { below, pick, type Random, sample } from "../base/random.ts";
 import { checkOwnFailure, withLookupChecks } from "../checkers/client/shared-lookups.ts";
 import { countOutcome } from "../checkers/history.ts";

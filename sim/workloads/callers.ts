@@ -1,6 +1,6 @@
 /** Gives workloads a `Caller`, whose calls the specification (`specification/`) judges. */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
-import { Ending } from "../../engine/client/calls/signals.ts";
+import { Ending } from "../../client/core/calls/signals.ts";
 import { causeLog } from "../checkers/client/causes.ts";
 import { isQuietSince } from "../checkers/client/ended-transactions.ts";
 import { erasedPlacement } from "../checkers/cluster-identity.ts";

@@ -2,12 +2,12 @@
 import { assert } from "../../engine/base/assert.ts";
 import { EMPTY_KEY, type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { type KeyRange, within } from "../../engine/base/range.ts";
-import { Backoff } from "../../engine/client/calls/backoff.ts";
-import type { KeyValue } from "../../engine/client/bytes.ts";
-import { Cluster, REPEATABLE, type ResponseOf } from "../../engine/client/routing/cluster.ts";
-import { ClientError } from "../../engine/client/errors.ts";
-import type { Ports } from "../../engine/client/ports.ts";
-import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import { Backoff } from "../../client/core/calls/backoff.ts";
+import type { KeyValue } from "../../client/core/bytes.ts";
+import { Cluster, REPEATABLE, type ResponseOf } from "../../client/core/routing/cluster.ts";
+import { ClientError } from "../../client/core/errors.ts";
+import type { Ports } from "../../client/core/ports.ts";
+import type { TxnClient } from "../../client/core/txn/txn-client.ts";
 import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { RequestHeader, SetGCBarrierRequest } from "../../engine/protocol/gen/pdpb.ts";
 import { type PdCall, TIKV_SERVICE, type TikvCall } from "../../engine/protocol/services.ts";

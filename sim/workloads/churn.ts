@@ -2,8 +2,8 @@
  * Writes batches of large values and later removes most of them by key delete, range delete,
  * overwrite or TTL. One key of each batch stays, and must stay readable.
  */
-import { RawClient } from "../../engine/client/raw/raw-client.ts";
-import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import { RawClient } from "../../client/core/raw/raw-client.ts";
+import type { TxnClient } from "../../client/core/txn/txn-client.ts";
 import { between, chance, pick, type Random } from "../base/random.ts";
 import { compareAll } from "../checkers/convergence.ts";
 import { isOver } from "../kernel/loop.ts";

@@ -3,9 +3,9 @@
  * For its life time after each call, no leader of PD may let the built-in collector pass it.
  */
 import { composeTimestamp, physicalOf } from "../../engine/base/timestamp.ts";
-import type { Cluster } from "../../engine/client/routing/cluster.ts";
-import { clearLocks } from "../../engine/client/locks/lock-scan.ts";
-import { DEFAULT_PLAN } from "../../engine/client/gc/collector.ts";
+import type { Cluster } from "../../client/core/routing/cluster.ts";
+import { clearLocks } from "../../client/core/locks/lock-scan.ts";
+import { DEFAULT_PLAN } from "../../client/core/gc/collector.ts";
 import { collectorScopes, isServing } from "../../engine/placement/index.ts";
 import { pick } from "../base/random.ts";
 import { checkName } from "../checkers/verdict.ts";

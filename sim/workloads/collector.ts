@@ -2,7 +2,7 @@
  * Garbage collection, as the placement driver's leader runs it, but by clients that may fall silent
  * or meet each other, and far more often: old versions go while others read the past.
  */
-import { collect, type CollectionPlan, type GcProgress } from "../../engine/client/gc/collector.ts";
+import { collect, type CollectionPlan, type GcProgress } from "../../client/core/gc/collector.ts";
 import type { World } from "../kernel/world.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
 import { pick } from "../base/random.ts";
@@ -12,10 +12,10 @@ import { asynchronous } from "./async-client.ts";
 import { attempt } from "./calls.ts";
 import { restartingLibrary } from "./library.ts";
 import { withRefusals } from "./refused-calls.ts";
-import type { Cluster } from "../../engine/client/routing/cluster.ts";
-import { ClientError } from "../../engine/client/errors.ts";
-import { type GcWorker, runGcWorker } from "../../engine/client/gc/gc-worker.ts";
-import { Ending } from "../../engine/client/calls/signals.ts";
+import type { Cluster } from "../../client/core/routing/cluster.ts";
+import { ClientError } from "../../client/core/errors.ts";
+import { type GcWorker, runGcWorker } from "../../client/core/gc/gc-worker.ts";
+import { Ending } from "../../client/core/calls/signals.ts";
 import { runsCollector, collectorScopes } from "../../engine/placement/index.ts";
 import { type Counts, hasReached, type WorkloadDefinition } from "./definition.ts";
 

@@ -5,9 +5,9 @@
  * nor in a cycle of waits.
  */
 import type { Key } from "../../engine/base/bytes.ts";
-import type { Ports } from "../../engine/client/ports.ts";
-import { Ending } from "../../engine/client/calls/signals.ts";
-import type { Transaction } from "../../engine/client/txn/transaction.ts";
+import type { Ports } from "../../client/core/ports.ts";
+import { Ending } from "../../client/core/calls/signals.ts";
+import type { Transaction } from "../../client/core/txn/transaction.ts";
 import { below, between, pick, type Random } from "../base/random.ts";
 import {
   ENDED_TRANSACTIONS,

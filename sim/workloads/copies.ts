@@ -1,12 +1,12 @@
 /** Backs up and restores the specification's keys. A backup enters the history as a read. */
 import { Key, keyFromBytes, prefixEnd } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
-import { takeBackup } from "../../engine/client/backup/backup.ts";
-import { type Chain, openChain } from "../../engine/client/backup/chain.ts";
-import { followBackup } from "../../engine/client/backup/follow.ts";
-import { chainAt, logExtent } from "../../engine/client/backup/point-in-time.ts";
-import type { Run } from "../../engine/client/backup/ports.ts";
-import { restoreBackup } from "../../engine/client/backup/restore.ts";
+import { takeBackup } from "../../backup/core/backup.ts";
+import { type Chain, openChain } from "../../backup/core/chain.ts";
+import { followBackup } from "../../backup/core/follow.ts";
+import { chainAt, logExtent } from "../../backup/core/point-in-time.ts";
+import type { Run } from "../../backup/core/ports.ts";
+import { restoreBackup } from "../../backup/core/restore.ts";
 import { pick, type Random } from "../base/random.ts";
 import { RESTORED_PREFIX } from "../checkers/backups.ts";
 import type { World } from "../kernel/world.ts";

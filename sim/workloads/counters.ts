@@ -1,10 +1,10 @@
 /** Clients that write an increasing number to keys of their own, in one transaction. */
 import { EMPTY_BYTES, type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
-import type { Cluster } from "../../engine/client/routing/cluster.ts";
-import { ClientError } from "../../engine/client/errors.ts";
-import { keyFailure } from "../../engine/client/locks/key-errors.ts";
-import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import type { Cluster } from "../../client/core/routing/cluster.ts";
+import { ClientError } from "../../client/core/errors.ts";
+import { keyFailure } from "../../client/core/locks/key-errors.ts";
+import type { TxnClient } from "../../client/core/txn/txn-client.ts";
 import { Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
 import { chance, pick, pickWeighted, type Random } from "../base/random.ts";

@@ -2,10 +2,10 @@
  * Workers with default options, on keys that nobody else uses. None of their calls may fail because
  * another worker has died with its locks, or because many of them claim the head of one queue.
  */
-import { Ending } from "../../engine/client/calls/signals.ts";
-import type { Ports } from "../../engine/client/ports.ts";
-import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
-import type { TransactionOptions } from "../../engine/client/writes/transaction-options.ts";
+import { Ending } from "../../client/core/calls/signals.ts";
+import type { Ports } from "../../client/core/ports.ts";
+import type { TxnClient } from "../../client/core/txn/txn-client.ts";
+import type { TransactionOptions } from "../../client/core/writes/transaction-options.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import { below, between, pick, type Random, sample } from "../base/random.ts";
 import { isFaultFree } from "../checkers/client/ended-transactions.ts";

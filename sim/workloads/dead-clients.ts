@@ -3,8 +3,8 @@
  * their next user no wait, and a range deletion must not undo a commit outside its range.
  */
 import { type Key, keyAfter } from "../../engine/base/bytes.ts";
-import type { Ports } from "../../engine/client/ports.ts";
-import { Ending } from "../../engine/client/calls/signals.ts";
+import type { Ports } from "../../client/core/ports.ts";
+import { Ending } from "../../client/core/calls/signals.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import { below, between, pick, type Random, sample } from "../base/random.ts";

@@ -2,7 +2,7 @@
  * Delays attempts of raw writes until their client has made further calls, as a connection does
  * that drops packets for a while. The client is told at once that the attempt is lost.
  */
-import type { Answer, Ports } from "../../engine/client/ports.ts";
+import type { Answer, Ports } from "../../client/core/ports.ts";
 import { UNAVAILABLE } from "../../engine/protocol/status.ts";
 import { below, type Random } from "../base/random.ts";
 import { withTikv } from "./calls.ts";

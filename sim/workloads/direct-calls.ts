@@ -3,15 +3,15 @@
  * running node between its steps, so that node alone must know whether it may answer.
  */
 import { composeTimestamp, type Timestamp } from "../../engine/base/timestamp.ts";
-import type { DirectCalls, Ports } from "../../engine/client/ports.ts";
+import type { DirectCalls, Ports } from "../../client/core/ports.ts";
 import { grantLocally } from "../../engine/placement/local-timestamp.ts";
 import { GetRequest, ScanResponse } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvReply } from "../../engine/protocol/services.ts";
 import type { TableCache } from "../../engine/storage/table/cache.ts";
 import { LocalReader, type StoreState } from "../../engine/store/index.ts";
 import { timestampProblem } from "../checkers/published/allocators.ts";
-import { publishedOf } from "../checkers/published/state.ts";
-import { verify } from "../checkers/published/step.ts";
+import { publishedOf } from "../checkers/published-state.ts";
+import { verify } from "../checkers/published-step.ts";
 import { checkRead } from "../checkers/reads.ts";
 import { DEFAULT_STORE } from "../../engine/store/defaults.ts";
 import { readClock } from "../clock/clock.ts";

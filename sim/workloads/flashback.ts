@@ -2,9 +2,9 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { within } from "../../engine/base/range.ts";
-import { clearLocks } from "../../engine/client/locks/lock-scan.ts";
-import { ClientError } from "../../engine/client/errors.ts";
-import type { Ports } from "../../engine/client/ports.ts";
+import { clearLocks } from "../../client/core/locks/lock-scan.ts";
+import { ClientError } from "../../client/core/errors.ts";
+import type { Ports } from "../../client/core/ports.ts";
 import { FlashbackToVersionRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";
 import type { World } from "../kernel/world.ts";

@@ -9,8 +9,8 @@ import {
   physicalOf,
   type Timestamp,
 } from "../../engine/base/timestamp.ts";
-import { LockResolver } from "../../engine/client/locks/resolver.ts";
-import { Snapshot } from "../../engine/client/reads/snapshot.ts";
+import { LockResolver } from "../../client/core/locks/resolver.ts";
+import { Snapshot } from "../../client/core/reads/snapshot.ts";
 import { pick } from "../base/random.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { asynchronous } from "./async-client.ts";

@@ -1,6 +1,6 @@
 /** ImportSST calls in the order in which TiDB makes them. */
 import { Key } from "../../engine/base/bytes.ts";
-import type { Route } from "../../engine/client/routing/regions.ts";
+import type { Route } from "../../client/core/routing/regions.ts";
 import {
   DuplicateDetectRequest,
   type KvPair,

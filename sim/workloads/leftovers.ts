@@ -1,10 +1,10 @@
 /** What every auditor of transactions does: wait for things to work, and clear away locks. */
-import { Backoff } from "../../engine/client/calls/backoff.ts";
-import type { Cluster } from "../../engine/client/routing/cluster.ts";
-import { ClientError } from "../../engine/client/errors.ts";
-import { keyFailure } from "../../engine/client/locks/key-errors.ts";
-import type { Ports } from "../../engine/client/ports.ts";
-import { LockResolver } from "../../engine/client/locks/resolver.ts";
+import { Backoff } from "../../client/core/calls/backoff.ts";
+import type { Cluster } from "../../client/core/routing/cluster.ts";
+import { ClientError } from "../../client/core/errors.ts";
+import { keyFailure } from "../../client/core/locks/key-errors.ts";
+import type { Ports } from "../../client/core/ports.ts";
+import { LockResolver } from "../../client/core/locks/resolver.ts";
 import type { LockInfo } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { World } from "../kernel/world.ts";
 import type { Audit } from "../liveness/phase.ts";

@@ -1,11 +1,11 @@
 /** What all clients of the client library share: how they use it, and the ways of committing. */
-import { Cluster } from "../../engine/client/routing/cluster.ts";
-import { ClientError } from "../../engine/client/errors.ts";
-import type { Ports } from "../../engine/client/ports.ts";
-import type { ReplicaOptions } from "../../engine/client/routing/reading.ts";
-import { Ending } from "../../engine/client/calls/signals.ts";
-import type { TransactionOptions } from "../../engine/client/writes/transaction-options.ts";
-import { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import { Cluster } from "../../client/core/routing/cluster.ts";
+import { ClientError } from "../../client/core/errors.ts";
+import type { Ports } from "../../client/core/ports.ts";
+import type { ReplicaOptions } from "../../client/core/routing/reading.ts";
+import { Ending } from "../../client/core/calls/signals.ts";
+import type { TransactionOptions } from "../../client/core/writes/transaction-options.ts";
+import { TxnClient } from "../../client/core/txn/txn-client.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
 import type { World } from "../kernel/world.ts";

@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../engine/base/bytes.ts";
 import { composeTimestamp, physicalOf } from "../../engine/base/timestamp.ts";
-import { RawClient } from "../../engine/client/raw/raw-client.ts";
+import { RawClient } from "../../client/core/raw/raw-client.ts";
 import { asynchronous } from "./async-client.ts";
 import { attempt, backoffOf, rawClusterOf, send } from "./calls.ts";
 import type { WorkloadDefinition } from "./definition.ts";

@@ -2,7 +2,7 @@
  * Users of the client library that send one operation after another, on keys of their own. They
  * run on the auditor's node, so a scenario needs no clients for them.
  */
-import { RawClient } from "../../engine/client/raw/raw-client.ts";
+import { RawClient } from "../../client/core/raw/raw-client.ts";
 import { MEDIAN } from "../base/random.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";

@@ -3,9 +3,9 @@
  * in batches.
  */
 import type { Timestamp } from "../../engine/base/timestamp.ts";
-import { Backoff } from "../../engine/client/calls/backoff.ts";
-import type { Cluster } from "../../engine/client/routing/cluster.ts";
-import { keyFailure } from "../../engine/client/locks/key-errors.ts";
+import { Backoff } from "../../client/core/calls/backoff.ts";
+import type { Cluster } from "../../client/core/routing/cluster.ts";
+import { keyFailure } from "../../client/core/locks/key-errors.ts";
 import { Action, type LockInfo, TxnInfo } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
 import { pick } from "../base/random.ts";

@@ -3,8 +3,8 @@
  * `awaitOutcome`. The keys must have moved exactly once for each call that succeeded.
  */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
-import type { ScanOptions } from "../../engine/client/reads/snapshot.ts";
-import type { Transaction } from "../../engine/client/txn/transaction.ts";
+import type { ScanOptions } from "../../client/core/reads/snapshot.ts";
+import type { Transaction } from "../../client/core/txn/transaction.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";
 import { pick, type Random } from "../base/random.ts";
 import { tidbPrefix } from "../cluster/keyspaces.ts";

@@ -2,7 +2,7 @@
  * Clients and tools of older releases, as far as stores can tell them from today's: by the fields
  * of their subscriptions. Their other requests to stores are the same.
  */
-import type { FeedStream, Ports } from "../../engine/client/ports.ts";
+import type { FeedStream, Ports } from "../../client/core/ports.ts";
 import type { ChangeDataRequest, Event } from "../../engine/protocol/gen/cdcpb.ts";
 import { seededDraws, settle } from "../base/decisions/decisions.ts";
 import { pick } from "../base/random.ts";

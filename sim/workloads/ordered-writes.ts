@@ -3,8 +3,8 @@
  * and often with empty caches. The results must be those of awaiting each call in turn.
  */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
-import { Ending } from "../../engine/client/calls/signals.ts";
-import { RawClient, type RawOptions, type Swap } from "../../engine/client/raw/raw-client.ts";
+import { Ending } from "../../client/core/calls/signals.ts";
+import { RawClient, type RawOptions, type Swap } from "../../client/core/raw/raw-client.ts";
 import { below, pick, type Random, sample } from "../base/random.ts";
 import { checkName, skipped } from "../checkers/verdict.ts";
 import type { Client } from "../kernel/world.ts";

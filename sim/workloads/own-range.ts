@@ -1,11 +1,11 @@
 /** A range that one caller changes, reads, flashes back, imports into and backs up. */
 import { Key, keyToBytes } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
-import { takeBackup } from "../../engine/client/backup/backup.ts";
-import { openChain } from "../../engine/client/backup/chain.ts";
-import { GcBarrier } from "../../engine/client/backup/pd-calls.ts";
-import type { Directory } from "../../engine/client/backup/ports.ts";
-import { ClientError } from "../../engine/client/errors.ts";
+import { takeBackup } from "../../backup/core/backup.ts";
+import { openChain } from "../../backup/core/chain.ts";
+import { GcBarrier } from "../../backup/core/pd-calls.ts";
+import type { Directory } from "../../backup/core/ports.ts";
+import { ClientError } from "../../client/core/errors.ts";
 import { Mutation } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { decide, pickKey } from "../base/decisions/choices.ts";
 import { chance, pick, type Random } from "../base/random.ts";

@@ -1,4 +1,4 @@
-/** The permission check in front of simulated servers, as `runtime/access/` makes it. */
+/** The permission check in front of simulated servers, as `server/access/` makes it. */
 import { authorize } from "../../engine/access/authorize.ts";
 import { rightsOf } from "../../engine/access/rights.ts";
 import { refusalReply, statusOf } from "../../engine/access/verdict.ts";

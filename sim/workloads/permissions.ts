@@ -4,10 +4,10 @@
  */
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { type Key, keyAfter, keyToBytes, prefixEnd } from "../../engine/base/bytes.ts";
-import { Backoff } from "../../engine/client/calls/backoff.ts";
-import { REPEATABLE } from "../../engine/client/routing/cluster.ts";
-import { keyFailure } from "../../engine/client/locks/key-errors.ts";
-import { Ending } from "../../engine/client/calls/signals.ts";
+import { Backoff } from "../../client/core/calls/backoff.ts";
+import { REPEATABLE } from "../../client/core/routing/cluster.ts";
+import { keyFailure } from "../../client/core/locks/key-errors.ts";
+import { Ending } from "../../client/core/calls/signals.ts";
 import { AccessAction, AccessChange, Grant } from "../../engine/protocol/gen/accesspb.ts";
 import * as rpc from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";

@@ -3,8 +3,8 @@
  * an acknowledged one counts exactly once. After a failed write the client moves on to new keys.
  */
 import { inRange, Key, keyFromBytes } from "../../engine/base/bytes.ts";
-import { RawClient } from "../../engine/client/raw/raw-client.ts";
-import type { LoadedPlugin, PluginCall } from "../../engine/plugin/types.ts";
+import { RawClient } from "../../client/core/raw/raw-client.ts";
+import type { LoadedPlugin, PluginCall } from "../../client/core/raw/plugin-types.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
 import type { Client } from "../kernel/world.ts";
 import { between, pick, type Random, sample } from "../base/random.ts";

@@ -1,6 +1,6 @@
 /** Splits the keys of the recorded transactions into many regions, a batch per operation. */
 import { inRange, type Key } from "../../engine/base/bytes.ts";
-import { type Cluster, REPEATABLE } from "../../engine/client/routing/cluster.ts";
+import { type Cluster, REPEATABLE } from "../../client/core/routing/cluster.ts";
 import { isLearner } from "../../engine/placement/catalog/peer.ts";
 import { narrateNow } from "../base/trace/trace.ts";
 import { replicasOf } from "../cluster/replicas.ts";

@@ -5,8 +5,8 @@
 import { EMPTY_KEY, escaped, type Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
-import type { Cluster } from "../../engine/client/routing/cluster.ts";
-import type { Ports } from "../../engine/client/ports.ts";
+import type { Cluster } from "../../client/core/routing/cluster.ts";
+import type { Ports } from "../../client/core/ports.ts";
 import type { Peer, Region } from "../../engine/protocol/gen/metapb.ts";
 import { passed } from "../checkers/verdict.ts";
 import { leftOutOf } from "../cluster/left-out.ts";

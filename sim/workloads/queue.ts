@@ -2,7 +2,7 @@
  * Fills a queue, deletes all jobs but the last few, and polls it. Each scan crosses thousands of
  * tombstones, and must still return the remaining jobs in order.
  */
-import { RawClient } from "../../engine/client/raw/raw-client.ts";
+import { RawClient } from "../../client/core/raw/raw-client.ts";
 import { chance } from "../base/random.ts";
 import { asynchronous } from "./async-client.ts";
 import { attempt, expect, rawClusterOf, valuesOf } from "./calls.ts";

@@ -3,9 +3,9 @@
  * count must equal the length of a scan, and the deletions must report what they have deleted.
  */
 import { Key, keyFromBytes, prefixEnd } from "../../engine/base/bytes.ts";
-import type { Transaction } from "../../engine/client/txn/transaction.ts";
-import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
-import { countKeys } from "../../engine/client/txn/unconverted-reads.ts";
+import type { Transaction } from "../../client/core/txn/transaction.ts";
+import type { TxnClient } from "../../client/core/txn/txn-client.ts";
+import { countKeys } from "../../client/core/txn/unconverted-reads.ts";
 import { rangeOf } from "../../engine/mvcc/keys.ts";
 import { below, pick, type Random } from "../base/random.ts";
 import { archiveOf } from "../checkers/version-archive.ts";

@@ -1,5 +1,5 @@
 /** Makes the specification's raw calls, each client on keys of its own. */
-import { RawClient } from "../../engine/client/raw/raw-client.ts";
+import { RawClient } from "../../client/core/raw/raw-client.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
 import { below, pick } from "../base/random.ts";
 import { passed } from "../checkers/verdict.ts";

@@ -3,8 +3,8 @@
  * call, with all its attempts, must be one linearizable operation on each of its keys.
  */
 import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
-import type { Answer, Ports } from "../../engine/client/ports.ts";
-import { RawClient, type RawOptions } from "../../engine/client/raw/raw-client.ts";
+import type { Answer, Ports } from "../../client/core/ports.ts";
+import { RawClient, type RawOptions } from "../../client/core/raw/raw-client.ts";
 import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { below, pick } from "../base/random.ts";
 import { emptyHistory, explain, freshValue, invoke, type Record } from "../checkers/history.ts";

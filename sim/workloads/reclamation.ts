@@ -3,8 +3,8 @@
  * also if each store runs for only a second at a time.
  */
 import type { Timestamp } from "../../engine/base/timestamp.ts";
-import { collect, type CollectionPlan } from "../../engine/client/gc/collector.ts";
-import type { Ports } from "../../engine/client/ports.ts";
+import { collect, type CollectionPlan } from "../../client/core/gc/collector.ts";
+import type { Ports } from "../../client/core/ports.ts";
 import { excessSpace, excessTables } from "../checkers/space.ts";
 import { passed, violated } from "../checkers/verdict.ts";
 import { restart } from "../kernel/machines/process.ts";

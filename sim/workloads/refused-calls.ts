@@ -1,5 +1,5 @@
 /** Injects retryable region errors into the jobs that use the client library: GC and backups. */
-import type { Ports } from "../../engine/client/ports.ts";
+import type { Ports } from "../../client/core/ports.ts";
 import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { regionErrorReply } from "../../engine/region/errors.ts";
 import { seededDraws, settle } from "../base/decisions/decisions.ts";

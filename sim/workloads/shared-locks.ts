@@ -4,8 +4,8 @@
  * timestamp, the value that it had under the lock.
  */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
-import type { Ports } from "../../engine/client/ports.ts";
-import type { TxnClient } from "../../engine/client/txn/txn-client.ts";
+import type { Ports } from "../../client/core/ports.ts";
+import type { TxnClient } from "../../client/core/txn/txn-client.ts";
 import { Op } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { seededDraws } from "../base/decisions/decisions.ts";

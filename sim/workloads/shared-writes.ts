@@ -1,9 +1,9 @@
 /** Raw writes that share their requests, as they do behind hundreds of others. */
-import { keyOf } from "../../engine/client/bytes.ts";
-import { Backoff } from "../../engine/client/calls/backoff.ts";
-import { Ending, whenAborted } from "../../engine/client/calls/signals.ts";
-import { MAX_SINGLE_WRITES } from "../../engine/client/raw/shared-writes.ts";
-import type { Cluster } from "../../engine/client/routing/cluster.ts";
+import { keyOf } from "../../client/core/bytes.ts";
+import { Backoff } from "../../client/core/calls/backoff.ts";
+import { Ending, whenAborted } from "../../client/core/calls/signals.ts";
+import { MAX_SINGLE_WRITES } from "../../client/core/raw/shared-writes.ts";
+import type { Cluster } from "../../client/core/routing/cluster.ts";
 import { TIMEOUT } from "./library.ts";
 
 /**

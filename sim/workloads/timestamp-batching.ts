@@ -1,8 +1,8 @@
 /**
  * Sends a simulated client's timestamp requests through the engine's batcher, as the runtime does.
  */
-import type { Ports, Transport } from "../../engine/client/ports.ts";
-import { type SendTso, TimestampBatcher } from "../../engine/client/transport/timestamp-batcher.ts";
+import type { Ports, Transport } from "../../client/core/ports.ts";
+import { type SendTso, TimestampBatcher } from "../../client/core/transport/timestamp-batcher.ts";
 import type { TsoResponse } from "../../engine/protocol/gen/pdpb.ts";
 
 export function batchingTimestamps(ports: Ports): Ports {

@@ -9,11 +9,11 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { type Cluster, startCluster } from "../../bench/cluster/rutile.ts";
-import { connectRaw, connectTxn, type TxnClient } from "../../runtime/client/index.ts";
+import { connectRaw, connectTxn, type TxnClient } from "../../client/index.ts";
 import { afterRun, skip, suite } from "../harness.ts";
-import { makeCertificates } from "../runtime/certificates.ts";
-import { startSmallCluster } from "../runtime/small-cluster.ts";
-import { CLI, type Running, startCommand, until } from "./backup-command.ts";
+import { makeCertificates } from "../rig/runtime/certificates.ts";
+import { startSmallCluster } from "../rig/server/small-cluster.ts";
+import { CLI, type Running, startCommand, until } from "../rig/cluster/backup-command.ts";
 
 const test = suite("backup and restore commands");
 
@@ -31,7 +31,7 @@ const rutile = ({ endpoints }: Pick<Site, "endpoints">, line: string, ...more: s
 /** A command that cannot finish, because it may open `file` only `opens` times. */
 const stalled = ({ endpoints }: Site, line: string, file: string, opens: number): Running =>
   startCommand([...line.split(" "), "--pd", endpoints], root, {
-    NODE_OPTIONS: `--import ${new URL("stall-open.js", import.meta.url).href}`,
+    NODE_OPTIONS: `--import ${new URL("../rig/cluster/stall-open.js", import.meta.url).href}`,
     STALLED_FILE: file,
     ALLOWED_OPENS: `${opens}`,
   });

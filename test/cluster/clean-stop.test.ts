@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { regionOf } from "../../bench/cluster/region.ts";
 import { startCluster } from "../../bench/cluster/rutile.ts";
 import { EMPTY_KEY } from "../../engine/base/bytes.ts";
-import { connectTxn } from "../../runtime/client/index.ts";
+import { connectTxn } from "../../client/index.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("cluster: clean stop");

@@ -6,14 +6,14 @@ import { Worker } from "node:worker_threads";
 import * as assert from "uvu/assert";
 import { PLACEHOLDER_FILE } from "../../runtime/files/placeholder.ts";
 import { suite } from "../harness.ts";
-import type { Copy } from "../embedded/copying-worker.ts";
-import { get, scratch, using } from "../embedded/databases.ts";
+import type { Copy } from "../rig/embedded/copying-worker.ts";
+import { get, scratch, using } from "../rig/embedded/databases.ts";
 
 const test = suite("embedded creation");
 
 test("the directory opens as it was before each file operation, with what was committed", async () => {
   const workerData = { directory: scratch(), target: scratch() };
-  const worker = new Worker(new URL("../embedded/copying-worker.js", import.meta.url), {
+  const worker = new Worker(new URL("../rig/embedded/copying-worker.js", import.meta.url), {
     workerData,
   });
   const [copies] = (await once(worker, "message")) as [Copy[]];

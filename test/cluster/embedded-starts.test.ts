@@ -13,15 +13,15 @@ import { fileURLToPath } from "node:url";
 import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { CURRENT_CLI } from "../../bench/released.ts";
-import type { Database } from "../../runtime/embedded/index.ts";
-import { scratch, text, using } from "../embedded/databases.ts";
+import type { Database } from "../../embedded/index.ts";
+import { scratch, text, using } from "../rig/embedded/databases.ts";
 import { suite } from "../harness.ts";
-import { eventually } from "../runtime/eventually.ts";
-import { needsUnix } from "../systems/needs.ts";
+import { eventually } from "../rig/runtime/eventually.ts";
+import { needsUnix } from "../rig/systems/needs.ts";
 
 const test = suite("embedded: starts and ends");
 
-const PROGRAM = fileURLToPath(new URL("../embedded/starting-process.js", import.meta.url));
+const PROGRAM = fileURLToPath(new URL("../rig/embedded/starting-process.js", import.meta.url));
 const NODES = process.env["NODES"]?.split(" ") ?? [process.execPath];
 const AT_ONCE = 5;
 const KINDS = ["application", "script", "put", "get", "import", "export"] as const;

@@ -5,15 +5,15 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
-import { connectTxn, type TxnClient } from "../../runtime/client/index.ts";
-import { open } from "../../runtime/embedded/index.ts";
+import { connectTxn, type TxnClient } from "../../client/index.ts";
+import { open } from "../../embedded/index.ts";
 import { suite } from "../harness.ts";
 import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
-import { eventually } from "../runtime/eventually.ts";
+import { eventually } from "../rig/runtime/eventually.ts";
 
 const test = suite("cluster/embedded");
 
-const WRITER = fileURLToPath(new URL("../embedded/writer.js", import.meta.url));
+const WRITER = fileURLToPath(new URL("../rig/embedded/writer.js", import.meta.url));
 
 interface Run {
   readonly committed: number;

@@ -5,12 +5,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
-import type { EncryptionUsage } from "../../admin/ctl/encryption.ts";
+import type { EncryptionUsage } from "../../cli/ctl/encryption.ts";
 import { type Cluster, startCluster } from "../../bench/cluster/rutile.ts";
-import { connectTxn, type TxnClient } from "../../runtime/client/index.ts";
+import { connectTxn, type TxnClient } from "../../client/index.ts";
 import { afterRun, suite } from "../harness.ts";
-import { eventually } from "../runtime/eventually.ts";
-import { type Running, startCommand } from "./backup-command.ts";
+import { eventually } from "../rig/runtime/eventually.ts";
+import { type Running, startCommand } from "../rig/cluster/backup-command.ts";
 
 const test = suite("encryption at rest, with processes");
 

@@ -22,7 +22,7 @@ import { below, pick, type Random, randomOf } from "../../sim/base/random.ts";
 import { skip, suite } from "../harness.ts";
 import { freePort } from "../../bench/cluster/ports.ts";
 import { withNodes } from "../../bench/cluster/nodes.ts";
-import { eventually } from "../runtime/eventually.ts";
+import { eventually } from "../rig/runtime/eventually.ts";
 
 const test = suite("cluster/etcd differential");
 const binary = process.env["ETCD"];

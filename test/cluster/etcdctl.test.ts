@@ -5,7 +5,7 @@ import * as assert from "uvu/assert";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { skip, suite } from "../harness.ts";
 import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
-import { eventually } from "../runtime/eventually.ts";
+import { eventually } from "../rig/runtime/eventually.ts";
 
 const test = suite("cluster/etcdctl");
 const binary = process.env["ETCDCTL"];

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { afterRun, suite } from "../harness.ts";
-import { CLI } from "./backup-command.ts";
+import { CLI } from "../rig/cluster/backup-command.ts";
 
 const test = suite("exit statuses and owners");
 

@@ -2,15 +2,15 @@
 import { rejects } from "node:assert/strict";
 import * as assert from "uvu/assert";
 import { Key, keyToBytes } from "../../engine/base/bytes.ts";
-import { keyFailure } from "../../engine/client/locks/key-errors.ts";
-import { Cluster } from "../../engine/client/routing/cluster.ts";
+import { keyFailure } from "../../client/core/locks/key-errors.ts";
+import { Cluster } from "../../client/core/routing/cluster.ts";
 import { Mutation } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { FINISHER_SOURCE } from "../../engine/protocol/request-source.ts";
-import { chance, GrpcTransport, MonotonicClock } from "../../runtime/client/transport.ts";
+import { chance, GrpcTransport, MonotonicClock } from "../../client/node/transport.ts";
 import { backoffOf, send } from "../../sim/workloads/calls.ts";
 import { afterRun, suite } from "../harness.ts";
-import { eventually } from "../runtime/eventually.ts";
-import { SecurePlayground } from "./secure-playground.ts";
+import { eventually } from "../rig/runtime/eventually.ts";
+import { SecurePlayground } from "../rig/cluster/secure-playground.ts";
 
 const test = suite("cluster/expired-commits");
 

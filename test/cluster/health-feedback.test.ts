@@ -12,8 +12,8 @@ import {
 } from "../../engine/protocol/gen/tikvpb.ts";
 import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import { suite } from "../harness.ts";
-import { eventually } from "../runtime/eventually.ts";
-import { startSmallCluster } from "../runtime/small-cluster.ts";
+import { eventually } from "../rig/runtime/eventually.ts";
+import { startSmallCluster } from "../rig/server/small-cluster.ts";
 
 const test = suite("cluster/health-feedback");
 

@@ -3,8 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
 import { suite } from "../harness.ts";
-import { ctlWith } from "../runtime/ctl-command.ts";
-import { eventually } from "../runtime/eventually.ts";
+import { ctlWith } from "../rig/cli/ctl-command.ts";
+import { eventually } from "../rig/runtime/eventually.ts";
 
 const test = suite("cluster/new-leader-counts");
 

@@ -3,13 +3,13 @@ import * as assert from "uvu/assert";
 import { Context, RawGetRequest } from "../../engine/protocol/gen/kvrpcpb.ts";
 import * as pdpb from "../../engine/protocol/gen/pdpb.ts";
 import { PD_SERVICE, TIKV_SERVICE } from "../../engine/protocol/services.ts";
-import { connectRaw } from "../../runtime/client/index.ts";
+import { connectRaw } from "../../client/index.ts";
 import { createGrpcClient } from "../../runtime/grpc/client.ts";
 import { PERMISSION_DENIED } from "../../runtime/grpc/status.ts";
 import { suite } from "../harness.ts";
-import { eventually } from "../runtime/eventually.ts";
-import { withApi } from "./pd-api-cluster.ts";
-import type { Api } from "./pd-api-cluster.ts";
+import { eventually } from "../rig/runtime/eventually.ts";
+import { withApi } from "../rig/cluster/pd-api-cluster.ts";
+import type { Api } from "../rig/cluster/pd-api-cluster.ts";
 
 const test = suite("cluster/pd-api");
 /** The encoded keys 0x61 and 0xe9; the second is not UTF-8. */

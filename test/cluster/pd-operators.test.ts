@@ -1,8 +1,8 @@
 /** Operators that are added over HTTP, at a follower, and carried out by real stores. */
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
-import { eventually } from "../runtime/eventually.ts";
-import { withApi } from "./pd-api-cluster.ts";
+import { eventually } from "../rig/runtime/eventually.ts";
+import { withApi } from "../rig/cluster/pd-api-cluster.ts";
 
 const test = suite("cluster/pd-operators");
 

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import * as assert from "uvu/assert";
-import { createAuthority, filesOf, issue } from "../../admin/cert/authority.ts";
-import { type PdRequest, pdRequest } from "../../admin/cli/pd-http.ts";
+import { createAuthority, filesOf, issue } from "../../server/certificates/authority.ts";
+import { type PdRequest, pdRequest } from "../../cli/common/pd-http.ts";
 import { METHOD_CLASSES } from "../../engine/access/methods.ts";
 import { hex, Key } from "../../engine/base/bytes.ts";
 import { WatchCreateRequest } from "../../engine/protocol/gen/etcdserverpb.ts";
@@ -14,18 +14,19 @@ import { Context, KvPair, Mutation } from "../../engine/protocol/gen/kvrpcpb.ts"
 import { RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import { RESOURCE_MANAGER_SERVICE } from "../../engine/protocol/gen/resource_manager.ts";
 import * as services from "../../engine/protocol/services.ts";
-import { CALLERS_HEADER } from "../../runtime/service/callers-header.ts";
-import { UNCLASSIFIED } from "../../runtime/access/guard.ts";
-import { dashboardRoutes } from "../../runtime/dashboard/routes.ts";
+import { CALLERS_HEADER } from "../../server/service/callers-header.ts";
+import { UNCLASSIFIED } from "../../server/access/guard.ts";
+import { dashboardRoutes } from "../../server/dashboard/routes.ts";
 import { createGrpcClient, type GrpcClient } from "../../runtime/grpc/client.ts";
 import type { Service } from "../../runtime/grpc/method.ts";
 import { stringify } from "../../runtime/http/server.ts";
 import type { Certificates } from "../../runtime/network/tls.ts";
-import type { ChangeJson, PermissionsJson } from "../../runtime/pd-api/permissions.ts";
-import { pdApiRoutes } from "../../runtime/pd-api/router.ts";
+import type { PermissionsJson } from "../../engine/access/json.ts";
+import type { ChangeJson } from "../../server/pd-api/permissions.ts";
+import { pdApiRoutes } from "../../server/pd-api/router.ts";
 import { afterRun, suite } from "../harness.ts";
-import { eventually } from "../runtime/eventually.ts";
-import { type SmallCluster, startSmallCluster } from "../runtime/small-cluster.ts";
+import { eventually } from "../rig/runtime/eventually.ts";
+import { type SmallCluster, startSmallCluster } from "../rig/server/small-cluster.ts";
 
 const test = suite("cluster/permissions");
 
@@ -137,7 +138,7 @@ test("the cluster starts, and everything that it serves has a class", async () =
   assert.equal(
     logged.filter((line) => line.startsWith(UNCLASSIFIED)),
     [],
-    "classify these in engine/access/methods.ts or runtime/access/routes.ts",
+    "classify these in engine/access/methods.ts or server/access/routes.ts",
   );
   await eventually("the store polls", () =>
     policy().then(

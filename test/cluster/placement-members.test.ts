@@ -1,9 +1,9 @@
 /** The placement driver grows from one member to three and loses its founder, under a bank load. */
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
-import { withBank } from "../upgrade/bank.ts";
+import { withBank } from "../rig/upgrade/bank.ts";
 import { type Node, withNodes } from "../../bench/cluster/nodes.ts";
-import { eventually } from "../runtime/eventually.ts";
+import { eventually } from "../rig/runtime/eventually.ts";
 
 const test = suite("cluster/placement members");
 

@@ -7,16 +7,16 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { connectTxn } from "../../runtime/client/index.ts";
+import { connectTxn } from "../../client/index.ts";
 import { LocalStorage } from "../../runtime/objects/local.ts";
 import { bucketUrl, S3Bucket } from "../../runtime/objects/s3-bucket.ts";
 import { elementsOf } from "../../runtime/objects/xml.ts";
 import { PART_BYTES, type S3Options, S3Storage } from "../../runtime/objects/s3.ts";
 import { type ObjectStorage, StorageError } from "../../runtime/objects/storage.ts";
 import { afterRun, suite } from "../harness.ts";
-import { startSmallCluster } from "../runtime/small-cluster.ts";
-import { type Running, startCommand, until } from "./backup-command.ts";
-import { type Seaweed, startSeaweed } from "./seaweed.ts";
+import { startSmallCluster } from "../rig/server/small-cluster.ts";
+import { type Running, startCommand, until } from "../rig/cluster/backup-command.ts";
+import { type Seaweed, startSeaweed } from "../rig/cluster/seaweed.ts";
 
 const test = suite("object storage");
 

@@ -5,9 +5,9 @@ import * as assert from "uvu/assert";
 import { regionOf } from "../../bench/cluster/region.ts";
 import { startCluster } from "../../bench/cluster/rutile.ts";
 import { EMPTY_KEY } from "../../engine/base/bytes.ts";
-import { connectTxn } from "../../runtime/client/index.ts";
+import { connectTxn } from "../../client/index.ts";
 import { suite } from "../harness.ts";
-import { entries, runSpecification } from "../specification/real-time.ts";
+import { entries, runSpecification } from "../rig/specification/real-time.ts";
 
 const test = suite("cluster: specification");
 

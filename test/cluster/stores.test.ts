@@ -8,14 +8,14 @@ import { freePortRange } from "../../bench/cluster/ports.ts";
 import { answersOk, waitFor } from "../../bench/cluster/processes.ts";
 import { startCluster } from "../../bench/cluster/rutile.ts";
 import { splitBatch } from "../../bench/cluster/split.ts";
-import { awaitBalance, regionsOf } from "../../bench/stores/regions.ts";
+import { awaitBalance, regionsOf } from "../../bench/cluster/store-regions.ts";
 import { Key } from "../../engine/base/bytes.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
-import { connectRaw } from "../../runtime/client/index.ts";
+import { connectRaw } from "../../client/index.ts";
 import { suite } from "../harness.ts";
 
 const test = suite("cluster: tikv-server --stores");
-const CLI = fileURLToPath(new URL("../../runtime/cli.js", import.meta.url));
+const CLI = fileURLToPath(new URL("../../cli/main.js", import.meta.url));
 const TIMEOUT = { timeoutMs: 90_000 };
 
 interface NodeStatus {

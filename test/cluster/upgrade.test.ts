@@ -1,7 +1,7 @@
 /** Upgrades from the oldest and the newest release. */
 import { suite } from "../harness.ts";
-import { ALL_RELEASES, upgradeNodeByNode } from "./rolling-upgrade.ts";
-import { upgradeStopped } from "./stopped-upgrade.ts";
+import { ALL_RELEASES, upgradeNodeByNode } from "../rig/cluster/rolling-upgrade.ts";
+import { upgradeStopped } from "../rig/cluster/stopped-upgrade.ts";
 
 const test = suite("cluster/upgrade");
 

@@ -8,11 +8,11 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import * as assert from "uvu/assert";
 import { type Cluster, startCluster } from "../../bench/cluster/rutile.ts";
-import { connectRaw, connectTxn, type KeyValue } from "../../runtime/client/index.ts";
-import { rocksdb, temporaryDirectory } from "../br/rocksdb.ts";
-import { startSeaweed } from "../cluster/seaweed.ts";
+import { connectRaw, connectTxn, type KeyValue } from "../../client/index.ts";
+import { rocksdb, temporaryDirectory } from "../rig/br/rocksdb.ts";
+import { startSeaweed } from "../rig/cluster/seaweed.ts";
 import { afterRun, skip, suite } from "../harness.ts";
-import { deploy, session } from "./fixture.ts";
+import { deploy, session } from "../rig/tidb/fixture.ts";
 
 const test = suite("tidb/br");
 

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { waitFor } from "../../bench/cluster/processes.ts";
 import { suite } from "../harness.ts";
-import { eventually } from "../runtime/eventually.ts";
-import { freshDatabase, session, type Session, sharedDeployment } from "./fixture.ts";
+import { eventually } from "../rig/runtime/eventually.ts";
+import { freshDatabase, session, type Session, sharedDeployment } from "../rig/tidb/fixture.ts";
 
 const test = suite("tidb/ddl");
 

@@ -6,9 +6,13 @@
  */
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
-import { TEMPLATES } from "./differential/functions.ts";
-import { EXPLAINED_ROUNDS, QUERIES_PER_ROUND, runDifferential } from "./differential/run.ts";
-import { freshDatabase, session } from "./fixture.ts";
+import { TEMPLATES } from "../rig/tidb/differential/functions.ts";
+import {
+  EXPLAINED_ROUNDS,
+  QUERIES_PER_ROUND,
+  runDifferential,
+} from "../rig/tidb/differential/run.ts";
+import { freshDatabase, session } from "../rig/tidb/fixture.ts";
 
 const test = suite("tidb/differential");
 

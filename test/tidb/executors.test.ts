@@ -7,11 +7,11 @@ import * as assert from "uvu/assert";
 import { type Key, keyToBytes, prefixEnd } from "../../engine/base/bytes.ts";
 import { orderedInt } from "../../engine/coprocessor/codec/table-keys.ts";
 import { Request } from "../../engine/protocol/gen/coprocessor.ts";
-import { connectTxn } from "../../runtime/client/index.ts";
-import { base64, type Exchange, fromBase64, RECORDING } from "../coprocessor/recording.ts";
+import { connectTxn } from "../../client/index.ts";
+import { base64, type Exchange, fromBase64, RECORDING } from "../rig/coprocessor/recording.ts";
 import { afterRun, suite } from "../harness.ts";
-import { QUERIES, SETUP } from "./executor-queries.ts";
-import { deploy, freshDatabase, type Session, session } from "./fixture.ts";
+import { QUERIES, SETUP } from "../rig/tidb/executor-queries.ts";
+import { deploy, freshDatabase, type Session, session } from "../rig/tidb/fixture.ts";
 
 const test = suite("tidb: executors");
 
@@ -59,7 +59,7 @@ async function record(): Promise<void> {
   const log = join(directory, "log");
   const env = {
     REQUEST_LOG: log,
-    NODE_OPTIONS: `--import ${new URL("record-requests.js", import.meta.url).href}`,
+    NODE_OPTIONS: `--import ${new URL("../rig/tidb/record-requests.js", import.meta.url).href}`,
   };
   const deployment = await deploy({ stores: 1, env });
   const sql = await session("test", deployment.tidb);

@@ -7,9 +7,9 @@ import { regionOf } from "../../bench/cluster/region.ts";
 import { type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { orderedInt } from "../../engine/coprocessor/codec/table-keys.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
-import { connectTxn } from "../../runtime/client/index.ts";
+import { connectTxn } from "../../client/index.ts";
 import { suite } from "../harness.ts";
-import { deploy, type Deployment, session, type Session } from "./fixture.ts";
+import { deploy, type Deployment, session, type Session } from "../rig/tidb/fixture.ts";
 
 const test = suite("tidb/failover");
 

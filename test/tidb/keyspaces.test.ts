@@ -1,7 +1,7 @@
 /** TiDB on a cluster with API version 2. */
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
-import { deploy, session } from "./fixture.ts";
+import { deploy, session } from "../rig/tidb/fixture.ts";
 
 const test = suite("tidb/keyspaces");
 

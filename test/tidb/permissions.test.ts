@@ -1,7 +1,7 @@
 /** TiDB as an administrator of a secure playground. */
 import * as assert from "uvu/assert";
 import { connect, query } from "../../bench/cluster/tidb.ts";
-import { SecurePlayground } from "../cluster/secure-playground.ts";
+import { SecurePlayground } from "../rig/cluster/secure-playground.ts";
 import { skip, suite } from "../harness.ts";
 
 const test = suite("tidb/permissions");

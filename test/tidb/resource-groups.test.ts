@@ -1,6 +1,6 @@
 import * as assert from "uvu/assert";
 import { suite } from "../harness.ts";
-import { freshDatabase } from "./fixture.ts";
+import { freshDatabase } from "../rig/tidb/fixture.ts";
 
 const test = suite("tidb/resource groups");
 

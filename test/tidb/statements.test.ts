@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { afterRun, suite } from "../harness.ts";
-import { freshDatabase } from "./fixture.ts";
+import { freshDatabase } from "../rig/tidb/fixture.ts";
 
 const test = suite("tidb/statements");
 

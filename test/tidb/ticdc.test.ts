@@ -10,7 +10,13 @@ import * as assert from "uvu/assert";
 import { freePorts } from "../../bench/cluster/ports.ts";
 import { answersOk, flags, startProcess, waitFor } from "../../bench/cluster/processes.ts";
 import { afterRun, skip, suite } from "../harness.ts";
-import { deploy, type Deployment, session, type Session, startUnistore } from "./fixture.ts";
+import {
+  deploy,
+  type Deployment,
+  session,
+  type Session,
+  startUnistore,
+} from "../rig/tidb/fixture.ts";
 
 const test = suite("tidb/ticdc");
 

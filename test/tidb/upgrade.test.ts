@@ -7,8 +7,14 @@ import { startTidb } from "../../bench/cluster/tidb.ts";
 import { CURRENT_CLI, releasedCli } from "../../bench/released.ts";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { skip, suite } from "../harness.ts";
-import { session, tidbBinary } from "./fixture.ts";
-import { checkConditions, countOf, TPCC_COMPLETED, TPCC_FAILED, tpccOrSkip } from "./tpcc.ts";
+import { session, tidbBinary } from "../rig/tidb/fixture.ts";
+import {
+  checkConditions,
+  countOf,
+  TPCC_COMPLETED,
+  TPCC_FAILED,
+  tpccOrSkip,
+} from "../rig/tidb/tpcc.ts";
 
 const test = suite("tidb/upgrade");
 

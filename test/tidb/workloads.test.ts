@@ -5,8 +5,15 @@
 import * as assert from "uvu/assert";
 import { waitFor } from "../../bench/cluster/processes.ts";
 import { skip, suite } from "../harness.ts";
-import { deploy, type Deployment, session, type Session } from "./fixture.ts";
-import { checkConditions, countOf, run, TPCC_COMPLETED, TPCC_FAILED, tpccOrSkip } from "./tpcc.ts";
+import { deploy, type Deployment, session, type Session } from "../rig/tidb/fixture.ts";
+import {
+  checkConditions,
+  countOf,
+  run,
+  TPCC_COMPLETED,
+  TPCC_FAILED,
+  tpccOrSkip,
+} from "../rig/tidb/tpcc.ts";
 
 const test = suite("tidb/workloads");
 

@@ -15,7 +15,7 @@ export interface Commit {
   readonly isRelated?: true;
 }
 
-/** A line of the log (`sim/frontends/simulation/story.ts`). */
+/** A line of the log (`sim/frontends/proptest/story.ts`). */
 const LINE = /^(.+?): commit of (.*?) (?:has (succeeded$|failed(?= \())|is (undetermined):)/s;
 const UNANSWERED = /: no answer from .*? to \w+ of (.*)$/s;
 const ROW_HEIGHT = 13;

@@ -3,10 +3,10 @@
  *
  * In a real outage every repeat loses its connection, until the client gives up: after 1.5 s for
  * Rust and Python, 20 s for `rutile/client`, and 40 or 80 s for client-go. The relay ends the
- * repeats sooner wherever the program then gets the same error. `test/clients/outages.ts` compares
- * the two errors for each client.
+ * repeats sooner wherever the program then gets the same error. `test/rig/tikv-clients/outages.ts`
+ * compares the two errors for each client.
  */
-import { OUTAGE_OUTLASTS_CALL } from "../../../engine/client/calls/error-texts.ts";
+import { OUTAGE_OUTLASTS_CALL } from "../../../client/core/calls/error-texts.ts";
 import * as errors from "../../../engine/protocol/gen/errorpb.ts";
 import * as rpc from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { TIKV_SERVICE, type TikvCall } from "../../../engine/protocol/services.ts";

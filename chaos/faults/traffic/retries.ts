@@ -1,5 +1,5 @@
 /** Estimates which requests are a program's retries after a fault, so that those can succeed. */
-import { RECOVERY } from "../../../sim/frontends/simulation/calls/rates.ts";
+import { RECOVERY } from "../../../sim/frontends/proptest/calls/rates.ts";
 import { remember } from "./bounded.ts";
 import { isWrite, type Target } from "./targets.ts";
 

@@ -1,6 +1,6 @@
 /** Counts the requests of one run for its coverage. */
 import type { TikvCall } from "../../../engine/protocol/services.ts";
-import { type Coverage, MAX_SORTS, type Operation, type Tally } from "../coverage.ts";
+import { type Coverage, MAX_SORTS, type Operation, type Tally } from "./coverage.ts";
 import { remember } from "./bounded.ts";
 import { traceOf } from "./own-calls.ts";
 import { shapeOf } from "./sorts.ts";

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import type { Key } from "../../../engine/base/bytes.ts";
 import * as rpc from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
-import * as requests from "../../../sim/frontends/simulation/calls/requests.ts";
+import * as requests from "../../../sim/frontends/proptest/calls/requests.ts";
 import type { Exchange } from "../../relay/exchange.ts";
 import { MAX_ENTRIES, remember } from "./bounded.ts";
 import type { Transaction, Transactions } from "./transactions.ts";

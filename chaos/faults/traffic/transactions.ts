@@ -10,8 +10,8 @@ import {
   type ScanResponse,
 } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
-import type { Request } from "../../../sim/frontends/simulation/calls/requests.ts";
-import * as graphs from "../../../simhost/simulation/report/dependencies.ts";
+import type { Request } from "../../../sim/frontends/proptest/calls/requests.ts";
+import * as graphs from "../../../proptest/report/dependencies.ts";
 import { remember } from "./bounded.ts";
 import { valueOf } from "./sorts.ts";
 

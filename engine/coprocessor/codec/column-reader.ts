@@ -4,7 +4,7 @@ import type { ColumnInfo } from "../../protocol/gen/tipb.ts";
 import { reject } from "../failure.ts";
 import { timeFromPacked, timeFromPackedWords } from "../time/codec.ts";
 import { durationFromNanos } from "../time/duration.ts";
-import type { Zone } from "../time/zone.ts";
+import type { Zone } from "../evaluation/zone.ts";
 import { decodeDecimal } from "../types/decimal-codec.ts";
 import { roundDecimal } from "../types/decimal.ts";
 import {

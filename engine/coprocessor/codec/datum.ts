@@ -10,7 +10,7 @@ import { reject } from "../failure.ts";
 import { jsonSize } from "../json/binary.ts";
 import { timeToPacked } from "../time/codec.ts";
 import type { Time } from "../time/time.ts";
-import type { Zone } from "../time/zone.ts";
+import type { Zone } from "../evaluation/zone.ts";
 import { decimalSize, encodeDecimal } from "../types/decimal-codec.ts";
 import type { Decimal } from "../types/decimal.ts";
 import { type FieldType, isHybrid, isUnsigned, kindOf, MysqlType } from "../types/field-type.ts";

@@ -1,8 +1,8 @@
 /** The aggregate functions. Each keeps one array of states, indexed by group. */
 import { type Expr, ExprType, ExprTypeName } from "../../protocol/gen/tipb.ts";
-import type { EvalBudget, Steps } from "../expression/budget.ts";
+import type { EvalBudget, Steps } from "../evaluation/budget.ts";
 import { readAs } from "../expression/coercion.ts";
-import { fieldTypeOf } from "../expression/compile.ts";
+import { fieldTypeOf } from "../compile/expressions.ts";
 import type { Evaluator, Expression } from "../expression/expression.ts";
 import { comparatorOf } from "../expression/ordering.ts";
 import { reject } from "../failure.ts";

@@ -4,7 +4,7 @@
  */
 import type { Aggregation as Plan } from "../../protocol/gen/tipb.ts";
 import { ENTRY_WORK } from "../../storage/read-budget.ts";
-import type { Steps } from "../expression/budget.ts";
+import type { Steps } from "../evaluation/budget.ts";
 import { isUnhashed } from "../expression/ordering.ts";
 import { type Meter, sizeOf } from "../meter.ts";
 import type { FieldType } from "../types/field-type.ts";

@@ -1,6 +1,6 @@
 /** What executors pass to each other, and what they share. */
 import type { ByteWriter } from "../codec/byte-writer.ts";
-import type { Steps } from "../expression/budget.ts";
+import type { Steps } from "../evaluation/budget.ts";
 import type { FieldType } from "../types/field-type.ts";
 import type { Column } from "../types/value.ts";
 

@@ -7,8 +7,8 @@
  *     const value = expression.at(columns, row);
  */
 import type { Expr } from "../../protocol/gen/tipb.ts";
-import type { Steps } from "../expression/budget.ts";
-import { type EvalContext, warn } from "../expression/context.ts";
+import type { Steps } from "../evaluation/budget.ts";
+import { type EvalContext, warn } from "../evaluation/context.ts";
 import type { Evaluator, Expression } from "../expression/expression.ts";
 import type { Offload } from "../expression/ports.ts";
 import { SqlError } from "../types/errors.ts";

@@ -9,7 +9,7 @@ import { Chunk, EncodeType } from "../../protocol/gen/tipb.ts";
 import { ByteWriter } from "../codec/byte-writer.ts";
 import { writeDatum } from "../codec/datum.ts";
 import { setInt64 } from "../codec/numbers.ts";
-import type { Steps } from "../expression/budget.ts";
+import type { Steps } from "../evaluation/budget.ts";
 import { reject } from "../failure.ts";
 import { writeChunkTime } from "../time/codec.ts";
 import type { Time } from "../time/time.ts";

@@ -1,7 +1,7 @@
 /** What an executor is built from, and the keys by which it groups rows. */
 import { type Expr, ScalarFuncSig } from "../../protocol/gen/tipb.ts";
-import { compileExpression } from "../expression/compile.ts";
-import type { EvalContext } from "../expression/context.ts";
+import { compileExpression } from "../compile/expressions.ts";
+import type { EvalContext } from "../evaluation/context.ts";
 import { groupKeyOf } from "../expression/ordering.ts";
 import { reject } from "../failure.ts";
 import type { Meter } from "../meter.ts";

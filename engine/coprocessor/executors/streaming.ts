@@ -1,7 +1,7 @@
 /** The executors that keep no rows: selection, projection and limit. */
 import type { Limit, Projection, Selection } from "../../protocol/gen/tipb.ts";
-import type { Steps } from "../expression/budget.ts";
-import { conditionOf } from "../expression/compile.ts";
+import type { Steps } from "../evaluation/budget.ts";
+import { conditionOf } from "../compile/expressions.ts";
 import { sizeOf } from "../meter.ts";
 import { Batch, type Executor } from "./batch.ts";
 import { aheadOf } from "./offload.ts";

@@ -9,7 +9,7 @@ import { HANDLE_AT, TABLE_ID_AT } from "../codec/table-keys.ts";
 import { reject } from "../failure.ts";
 import type { ReadOptions } from "../../mvcc/read/point.ts";
 import type { Pairs } from "../scan/pairs.ts";
-import type { Zone } from "../time/zone.ts";
+import type { Zone } from "../evaluation/zone.ts";
 import type { FieldType } from "../types/field-type.ts";
 import { intOf } from "../types/integer.ts";
 import type { Column, Value } from "../types/value.ts";

@@ -1,7 +1,7 @@
 /** The first rows in an order. NULL is least, and of equal rows the earlier one comes first. */
 import type { TopN as Plan } from "../../protocol/gen/tipb.ts";
 import { ENTRY_WORK } from "../../storage/read-budget.ts";
-import type { Steps } from "../expression/budget.ts";
+import type { Steps } from "../evaluation/budget.ts";
 import { comparatorOf } from "../expression/ordering.ts";
 import type { Meter } from "../meter.ts";
 import type { FieldType } from "../types/field-type.ts";

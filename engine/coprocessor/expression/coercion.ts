@@ -13,7 +13,7 @@ import type { Kind } from "../types/field-type.ts";
 import { bitsOf, hybridBytes, hybridValue } from "../types/hybrid.ts";
 import { formatReal } from "../types/real-text.ts";
 import type { ValueOf } from "../types/value.ts";
-import type { EvalContext } from "./context.ts";
+import type { EvalContext } from "../evaluation/context.ts";
 import {
   bytesToDecimal,
   bytesToInt,
@@ -21,9 +21,9 @@ import {
   decimalToInt,
   realToDecimal,
   realToInt,
-} from "./conversion.ts";
+} from "../evaluation/conversion.ts";
 import type { Evaluator, Expression } from "./expression.ts";
-import { metered, PARSE, TEXT } from "./work.ts";
+import { metered, PARSE, TEXT } from "../evaluation/work.ts";
 
 type Converters<From extends Kind> = {
   readonly [To in Kind]?: (value: ValueOf[From]) => ValueOf[To];

@@ -5,7 +5,7 @@
  */
 import type { FieldType, Kind } from "../types/field-type.ts";
 import type { Columns, Value } from "../types/value.ts";
-import type { EvalContext } from "./context.ts";
+import type { EvalContext } from "../evaluation/context.ts";
 
 /** May throw `SqlError`. */
 export type Evaluator<K extends Kind = Kind> = (columns: Columns, row: number) => Value<K>;

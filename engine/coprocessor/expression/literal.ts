@@ -5,7 +5,7 @@ import type { Expr } from "../../protocol/gen/tipb.ts";
 import { jsonSize } from "../json/binary.ts";
 import { timeFromPacked } from "../time/codec.ts";
 import { durationFromNanos } from "../time/duration.ts";
-import type { Zone } from "../time/zone.ts";
+import type { Zone } from "../evaluation/zone.ts";
 import { decodeDecimal } from "../types/decimal-codec.ts";
 import { roundDecimal } from "../types/decimal.ts";
 import { invalid } from "../types/errors.ts";

@@ -12,9 +12,9 @@ import type { FieldType, Kind } from "../types/field-type.ts";
 import type { Int } from "../types/integer.ts";
 import type { ValueOf } from "../types/value.ts";
 import { compareFloatVectors, dimensionsOf, floatVectorKey } from "../vector/float-vector.ts";
-import type { EvalContext } from "./context.ts";
-import { bytesToReal } from "./conversion.ts";
-import { JSON_BYTE_WORK, PARSE } from "./work.ts";
+import type { EvalContext } from "../evaluation/context.ts";
+import { bytesToReal } from "../evaluation/conversion.ts";
+import { JSON_BYTE_WORK, PARSE } from "../evaluation/work.ts";
 
 export type Comparator<K extends Kind = Kind> = (a: ValueOf[K], b: ValueOf[K]) => number;
 /** The same key of a `Map` for values that compare as equal. */

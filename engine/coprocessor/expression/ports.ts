@@ -1,9 +1,9 @@
 /** What evaluation takes from the platform. The simulator supplies deterministic ones. */
 import type { Expr } from "../../protocol/gen/tipb.ts";
-import type { ZoneSource } from "../time/zone.ts";
+import type { ZoneSource } from "../evaluation/zone.ts";
 import type { FieldType } from "../types/field-type.ts";
 import type { Bytes, Value } from "../types/value.ts";
-import type { EvalBudget, Steps } from "./budget.ts";
+import type { EvalBudget, Steps } from "../evaluation/budget.ts";
 import type { EvalSettings, Warning } from "./settings.ts";
 
 export type HashName = "md5" | "sha1" | "sha224" | "sha256" | "sha384" | "sha512";

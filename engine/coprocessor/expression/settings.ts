@@ -1,5 +1,5 @@
 /** The settings with which a request is evaluated, and its warnings. */
-import type { Zone } from "../time/zone.ts";
+import type { Zone } from "../evaluation/zone.ts";
 
 export interface Warning {
   readonly code: number;

@@ -1,5 +1,5 @@
 /** The arithmetic operators. Overflow is an error in every SQL mode. */
-import { dividedByZero } from "../expression/context.ts";
+import { dividedByZero } from "../evaluation/context.ts";
 import type { Call, Signature, Signatures } from "../expression/expression.ts";
 import { binary, prepared, unary } from "../expression/signature.ts";
 import { displayDecimal } from "../types/decimal-text.ts";

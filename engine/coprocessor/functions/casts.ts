@@ -1,5 +1,5 @@
 /** Casts among integers, reals, decimals and strings. */
-import { warn } from "../expression/context.ts";
+import { warn } from "../evaluation/context.ts";
 import {
   bytesToDecimal,
   bytesToReal,
@@ -10,7 +10,7 @@ import {
   parseInteger,
   realToDecimal,
   realToInt,
-} from "../expression/conversion.ts";
+} from "../evaluation/conversion.ts";
 import type { Call, Signatures } from "../expression/expression.ts";
 import { argumentType, prepared, unary } from "../expression/signature.ts";
 import { trimWhiteSpace } from "../text/utf8.ts";

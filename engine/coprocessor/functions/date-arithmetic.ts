@@ -2,8 +2,8 @@
  * `DATE_ADD` and `DATE_SUB`. TiDB has a signature for each type of date with each type of
  * interval; here they are composed from a reader for each of the two.
  */
-import { hasSqlMode, SqlMode } from "../expression/context.ts";
-import type { EvalContext } from "../expression/context.ts";
+import { hasSqlMode, SqlMode } from "../evaluation/context.ts";
+import type { EvalContext } from "../evaluation/context.ts";
 import type { Call, Signature, Signatures } from "../expression/expression.ts";
 import { argument, argumentType, operand, signature } from "../expression/signature.ts";
 import { trimWhiteSpace } from "../text/utf8.ts";

@@ -2,7 +2,7 @@
 import { keyToBytes } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import { crc32 } from "../../base/checksum.ts";
-import { warn } from "../expression/context.ts";
+import { warn } from "../evaluation/context.ts";
 import type { Signatures } from "../expression/expression.ts";
 import type { HashName } from "../expression/ports.ts";
 import { binary, unary } from "../expression/signature.ts";

@@ -1,6 +1,6 @@
 /** Casts to and from JSON. */
-import { MAX_RESULT_BYTES, resultTooLarge } from "../expression/context.ts";
-import { fitBytes, fitDecimal } from "../expression/conversion.ts";
+import { MAX_RESULT_BYTES, resultTooLarge } from "../evaluation/context.ts";
+import { fitBytes, fitDecimal } from "../evaluation/conversion.ts";
 import type { Call, Signature, Signatures } from "../expression/expression.ts";
 import { argumentType, unary } from "../expression/signature.ts";
 import { durationOf, isJsonTime, JsonType, rootOf, stringOf, timeOf } from "../json/binary.ts";

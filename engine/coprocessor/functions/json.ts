@@ -1,9 +1,9 @@
 /** JSON functions. SQL's NULL as a document or path gives NULL; as a value it is JSON's null. */
-import type { EvalBudget } from "../expression/budget.ts";
-import { warn } from "../expression/context.ts";
+import type { EvalBudget } from "../evaluation/budget.ts";
+import { warn } from "../evaluation/context.ts";
 import type { Call, Signature, Signatures } from "../expression/expression.ts";
 import { argument, binary, operand, signature, unary } from "../expression/signature.ts";
-import { JSON_BYTE_WORK } from "../expression/work.ts";
+import { JSON_BYTE_WORK } from "../evaluation/work.ts";
 import { childCount, isContainer, isObject, NODE_WORK, rootOf, typeName } from "../json/binary.ts";
 import type { JsonMember, JsonNode } from "../json/binary.ts";
 import { arrayNode, checkDepth, documentOf, NULL_NODE, objectNode } from "../json/builder.ts";

@@ -1,6 +1,6 @@
 /** Rounding, elementary functions, seeded RAND and CONV. */
-import { warn } from "../expression/context.ts";
-import { excerpt } from "../expression/conversion.ts";
+import { warn } from "../evaluation/context.ts";
+import { excerpt } from "../evaluation/conversion.ts";
 import type { Call, Signature, Signatures } from "../expression/expression.ts";
 import { argument, binary, signature, ternary, unary } from "../expression/signature.ts";
 import { exp, log, log10, log2, pow } from "../math/exponential.ts";

@@ -1,10 +1,10 @@
 /** LIKE and the REGEXP functions. Each call keeps the last pattern that it compiled. */
-import type { EvalBudget } from "../expression/budget.ts";
-import { MAX_RESULT_BYTES, resultTooLarge } from "../expression/context.ts";
+import type { EvalBudget } from "../evaluation/budget.ts";
+import { MAX_RESULT_BYTES, resultTooLarge } from "../evaluation/context.ts";
 import type { Call, Evaluator, Signatures } from "../expression/expression.ts";
 import type { Regexp, RegexpMatch } from "../expression/ports.ts";
 import { argument, prepared, signature, ternary } from "../expression/signature.ts";
-import { COPY, TEXT, workOf } from "../expression/work.ts";
+import { COPY, TEXT, workOf } from "../evaluation/work.ts";
 import { collationOf } from "../text/collation.ts";
 import { compileLike } from "../text/like.ts";
 import { TextBuilder, bytesOf, characterCount, characterOffset, textOf } from "../text/utf8.ts";

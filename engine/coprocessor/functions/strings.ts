@@ -1,7 +1,7 @@
 /** String functions. Signatures that end in UTF8 count characters, the others bytes. */
 import { keyFromBytes, keyToBytes } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
-import { MAX_RESULT_BYTES, resultTooLarge } from "../expression/context.ts";
+import { MAX_RESULT_BYTES, resultTooLarge } from "../evaluation/context.ts";
 import type { Call, Evaluator, Signature, Signatures } from "../expression/expression.ts";
 import {
   argument,

@@ -1,6 +1,6 @@
 /** Casts between times or durations and numbers, strings and each other. */
-import { hasSqlMode, SqlMode } from "../expression/context.ts";
-import { fitBytes, fitDecimal } from "../expression/conversion.ts";
+import { hasSqlMode, SqlMode } from "../evaluation/context.ts";
+import { fitBytes, fitDecimal } from "../evaluation/conversion.ts";
 import type { Call, Signatures } from "../expression/expression.ts";
 import { argumentType, unary } from "../expression/signature.ts";
 import { packDate, yearOf } from "../time/calendar.ts";

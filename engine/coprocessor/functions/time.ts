@@ -1,6 +1,6 @@
 /** Functions that take dates and times apart, build them, and convert Unix times. */
-import { hasSqlMode, MAX_RESULT_BYTES, resultTooLarge, SqlMode } from "../expression/context.ts";
-import type { EvalContext } from "../expression/context.ts";
+import { hasSqlMode, MAX_RESULT_BYTES, resultTooLarge, SqlMode } from "../evaluation/context.ts";
+import type { EvalContext } from "../evaluation/context.ts";
 import type { Call, Signature, Signatures } from "../expression/expression.ts";
 import { argument, binary, signature, ternary, unary } from "../expression/signature.ts";
 import { wellFormed } from "../text/utf8.ts";

@@ -1,6 +1,6 @@
 /** UUIDs as in RFC 9562. */
 import { hex } from "../../base/bytes.ts";
-import { excerpt } from "../expression/conversion.ts";
+import { excerpt } from "../evaluation/conversion.ts";
 import type { Call, Evaluator, Signatures } from "../expression/expression.ts";
 import { signature, unary } from "../expression/signature.ts";
 import { decimal } from "../types/decimal.ts";

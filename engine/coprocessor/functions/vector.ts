@@ -1,5 +1,5 @@
 /** Functions of vectors. Distances round to single precision at each step, as TiDB's do. */
-import { fitBytes } from "../expression/conversion.ts";
+import { fitBytes } from "../evaluation/conversion.ts";
 import type { Signature, Signatures } from "../expression/expression.ts";
 import { binary, unary } from "../expression/signature.ts";
 import { invalid } from "../types/errors.ts";

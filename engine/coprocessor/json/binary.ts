@@ -16,7 +16,7 @@
  */
 import { keyFromRange } from "../../base/bytes.ts";
 import { readVarint } from "../../base/varint.ts";
-import type { EvalBudget } from "../expression/budget.ts";
+import type { EvalBudget } from "../evaluation/budget.ts";
 import { readChunkTime } from "../time/codec.ts";
 import { durationFromNanos, MAX_FSP } from "../time/duration.ts";
 import type { Duration } from "../time/duration.ts";

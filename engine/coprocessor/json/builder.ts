@@ -2,8 +2,8 @@
 import { writeKey } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import { varintSize, writeVarint } from "../../base/varint.ts";
-import type { EvalBudget } from "../expression/budget.ts";
-import { MAX_RESULT_BYTES } from "../expression/context.ts";
+import type { EvalBudget } from "../evaluation/budget.ts";
+import { MAX_RESULT_BYTES } from "../evaluation/context.ts";
 import { writeChunkTime } from "../time/codec.ts";
 import { durationToNanos, MAX_FSP } from "../time/duration.ts";
 import type { Duration } from "../time/duration.ts";

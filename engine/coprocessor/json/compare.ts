@@ -1,7 +1,7 @@
 /** The order of JSON values: by type first, then by value. All numbers count as one type. */
 import { keyFromBytes } from "../../base/bytes.ts";
-import type { EvalBudget } from "../expression/budget.ts";
-import { JSON_BYTE_WORK } from "../expression/work.ts";
+import type { EvalBudget } from "../evaluation/budget.ts";
+import { JSON_BYTE_WORK } from "../evaluation/work.ts";
 import { compareTime } from "../time/time.ts";
 import {
   booleanOf,

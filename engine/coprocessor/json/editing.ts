@@ -1,5 +1,5 @@
 /** Edits and merges of JSON values. Only the containers above a change are rebuilt. */
-import type { EvalBudget } from "../expression/budget.ts";
+import type { EvalBudget } from "../evaluation/budget.ts";
 import {
   childCount,
   childrenOf,

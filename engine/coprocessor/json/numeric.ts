@@ -1,13 +1,13 @@
 /** JSON values in numeric context. */
-import { truncated } from "../expression/context.ts";
-import type { EvalContext } from "../expression/context.ts";
+import { truncated } from "../evaluation/context.ts";
+import type { EvalContext } from "../evaluation/context.ts";
 import {
   bytesToDecimal,
   bytesToReal,
   decimalToInt,
   realToDecimal,
   realToInt,
-} from "../expression/conversion.ts";
+} from "../evaluation/conversion.ts";
 import { reject, truncatedValue } from "../time/validation.ts";
 import { parseDecimal } from "../types/decimal-text.ts";
 import { decimal } from "../types/decimal.ts";

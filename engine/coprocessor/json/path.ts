@@ -1,5 +1,5 @@
 /** MySQL's JSON paths: their syntax, and the values that they select. */
-import type { EvalBudget } from "../expression/budget.ts";
+import type { EvalBudget } from "../evaluation/budget.ts";
 import { textOf } from "../text/utf8.ts";
 import type { Bytes } from "../types/value.ts";
 import {

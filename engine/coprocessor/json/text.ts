@@ -2,7 +2,7 @@
  * JSON text, as UTF-8 in one-byte strings. `JSON.parse` checks the syntax and reads strings, but
  * cannot build the document: it loses 64-bit integers and the difference between 1 and 1.0.
  */
-import type { EvalBudget } from "../expression/budget.ts";
+import type { EvalBudget } from "../evaluation/budget.ts";
 import { bytesOf, textOf } from "../text/utf8.ts";
 import { formatDuration, MAX_FSP } from "../time/duration.ts";
 import { formatTime } from "../time/time.ts";

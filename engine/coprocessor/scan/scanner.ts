@@ -17,7 +17,7 @@ import { isBehindFence, isChange } from "../../mvcc/record/write.ts";
 import type { Refusal } from "../../mvcc/refusal.ts";
 import { IsolationLevel } from "../../protocol/gen/kvrpcpb.ts";
 import type { MergeCursor } from "../../storage/lsm/reading/merge.ts";
-import type { TableReader } from "../../storage/lsm/reading/stack.ts";
+import type { TableReader } from "../../storage/lsm/memtable/stack.ts";
 import { stackEntries, stackView } from "../../storage/lsm/reading/view.ts";
 import type { Stack } from "../../storage/lsm/types.ts";
 import { ENTRY_WORK, LOOKUP_WORK } from "../../storage/read-budget.ts";

@@ -1,5 +1,5 @@
 /** LIKE patterns. Only the last `%` is retried, so a match takes at most text × pattern steps. */
-import type { EvalBudget } from "../expression/budget.ts";
+import type { EvalBudget } from "../evaluation/budget.ts";
 import type { Bytes } from "../types/value.ts";
 import type { Collation } from "./collation.ts";
 import { characterSize, codePointAt } from "./utf8.ts";

@@ -1,5 +1,5 @@
 /** Finds a string in another. The work is bounded by the length of the text, or is charged. */
-import type { EvalBudget } from "../expression/budget.ts";
+import type { EvalBudget } from "../evaluation/budget.ts";
 import type { Bytes } from "../types/value.ts";
 
 /** V8 searches for longer strings in time proportional to the product of both lengths. */

@@ -11,8 +11,8 @@ import { dayOf, monthOf, packDate, yearOf } from "./calendar.ts";
 import { hoursOf, microsOf, minutesOf, SECOND, secondsOf } from "./duration.ts";
 import { convertZone, DATE, makeTime, TIMESTAMP } from "./time.ts";
 import type { Time } from "./time.ts";
-import { UTC } from "./zone.ts";
-import type { Zone } from "./zone.ts";
+import { UTC } from "../evaluation/zone.ts";
+import type { Zone } from "../evaluation/zone.ts";
 
 const DATE_TAG = 14;
 

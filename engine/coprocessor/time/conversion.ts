@@ -1,6 +1,6 @@
 /** Changes of a time's type and precision. */
-import { warn } from "../expression/context.ts";
-import type { EvalContext } from "../expression/context.ts";
+import { warn } from "../evaluation/context.ts";
+import type { EvalContext } from "../evaluation/context.ts";
 import { SqlError } from "../types/errors.ts";
 import type { FieldType } from "../types/field-type.ts";
 import { dateOfEpochDay, epochDay } from "./calendar.ts";

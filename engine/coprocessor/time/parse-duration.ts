@@ -1,5 +1,5 @@
 /** TIME values from strings and numbers. A complete date and time gives its time of day. */
-import type { EvalContext } from "../expression/context.ts";
+import type { EvalContext } from "../evaluation/context.ts";
 import { trimWhiteSpace } from "../text/utf8.ts";
 import { ErrorCode } from "../types/errors.ts";
 import { INT64_MAX } from "../types/integer.ts";

@@ -1,6 +1,6 @@
 /** Dates and times from strings and numbers, by MySQL's lenient rules as TiDB applies them. */
-import { warn } from "../expression/context.ts";
-import type { EvalContext } from "../expression/context.ts";
+import { warn } from "../evaluation/context.ts";
+import type { EvalContext } from "../evaluation/context.ts";
 import type { Int } from "../types/integer.ts";
 import type { Bytes } from "../types/value.ts";
 import { fullYear } from "./calendar.ts";
@@ -19,7 +19,7 @@ import {
   truncatedValue,
 } from "./validation.ts";
 import type { Fields, Rejection } from "./validation.ts";
-import { fixedZone } from "./zone.ts";
+import { fixedZone } from "../evaluation/zone.ts";
 
 interface Parsed {
   /** Up to the second. */

@@ -4,8 +4,8 @@
  */
 import { dateOfEpochDay, dayOf, epochDay, monthOf, yearOf } from "./calendar.ts";
 import { clampFsp, formatDuration, padded, SECOND } from "./duration.ts";
-import { toLocalSeconds, toUnixSeconds } from "./zone.ts";
-import type { Zone } from "./zone.ts";
+import { toLocalSeconds, toUnixSeconds } from "../evaluation/zone.ts";
+import type { Zone } from "../evaluation/zone.ts";
 
 /** MySQL's type codes. */
 export const TIMESTAMP = 7;

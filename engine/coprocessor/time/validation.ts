@@ -1,8 +1,8 @@
 /** Which times a statement accepts, and the warnings or errors for those that it rejects. */
-import { EvalFlag, hasEvalFlag, hasSqlMode, SqlMode, truncated } from "../expression/context.ts";
-import type { EvalContext } from "../expression/context.ts";
+import { EvalFlag, hasEvalFlag, hasSqlMode, SqlMode, truncated } from "../evaluation/context.ts";
+import type { EvalContext } from "../evaluation/context.ts";
 import type { Warning } from "../expression/settings.ts";
-import { excerpt } from "../expression/conversion.ts";
+import { excerpt } from "../evaluation/conversion.ts";
 import { ErrorCode } from "../types/errors.ts";
 import type { Bytes } from "../types/value.ts";
 import {
@@ -26,8 +26,8 @@ import {
 } from "./duration.ts";
 import { formatTime, isZeroTime, localSeconds, makeTime, timeAt, TIMESTAMP } from "./time.ts";
 import type { Time } from "./time.ts";
-import { skippedAt, toLocalSeconds, toUnixSeconds } from "./zone.ts";
-import type { Zone } from "./zone.ts";
+import { skippedAt, toLocalSeconds, toUnixSeconds } from "../evaluation/zone.ts";
+import type { Zone } from "../evaluation/zone.ts";
 
 /** The statement's flags make it a warning or an error. */
 export type Rejection = Warning;

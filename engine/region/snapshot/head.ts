@@ -25,10 +25,10 @@ import { Region } from "../../protocol/gen/metapb.ts";
 import { MAX_REQUEST_FIELDS } from "../../protocol/reader.ts";
 import { snapshotMetadataFromTuple, snapshotMetadataToTuple } from "../../raft/codec.ts";
 import type { SnapshotMetadata } from "../../raft/types.ts";
-import { readTable, tableToTuple } from "../../storage/lsm/manifest/table-codec.ts";
+import { readTable, tableToTuple } from "../../storage/table-codec.ts";
 import { liesWithin } from "../../storage/lsm/version.ts";
 import type { TableMeta } from "../../storage/table/types.ts";
-import { mergeFields, type MergeState, readMergeState } from "../merge/state.ts";
+import { mergeFields, type MergeState, readMergeState } from "../merge-state.ts";
 import type { KeyspaceSafePoints } from "../../base/keyspace.ts";
 import { type AppliedWrites, readAppliedWrites, withWritesField } from "../applied-writes.ts";
 

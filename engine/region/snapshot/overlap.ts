@@ -1,7 +1,7 @@
 /** Decides whether a snapshot's range is available on this store. Ranges must stay disjoint. */
 import type { Region } from "../../protocol/gen/metapb.ts";
 import { epochOf } from "../descriptor.ts";
-import { isReservedFor } from "../merge/state.ts";
+import { isReservedFor } from "../merge-state.ts";
 import type { Replica } from "../replica.ts";
 import type { Turn } from "../turn.ts";
 

@@ -36,7 +36,7 @@ import {
 } from "../../raft/codec.ts";
 import type { Tuple } from "../../raft/codec.ts";
 import type { Entry, HardState } from "../../raft/types.ts";
-import { readTable, tableToTuple } from "../lsm/manifest/table-codec.ts";
+import { readTable, tableToTuple } from "../table-codec.ts";
 import type { LogRecord } from "../types.ts";
 
 export interface Batch {

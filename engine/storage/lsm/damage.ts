@@ -3,7 +3,7 @@ import { type KeyRange, within } from "../../base/range.ts";
 import type { DiskReader } from "../disk.ts";
 import type { TableDamage, TableMeta } from "../table/types.ts";
 import { verifyTable } from "../table/verify.ts";
-import { tablesIn } from "./excise.ts";
+import { tablesIn } from "./compaction/excise.ts";
 import { isExposed } from "./exposure.ts";
 import { meets } from "./run.ts";
 import type { Stack } from "./types.ts";

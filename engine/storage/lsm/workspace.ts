@@ -10,7 +10,7 @@ import type { ColumnFamily, KvOperation } from "../types.ts";
 import type { KvView } from "../view.ts";
 import { isExposed } from "./exposure.ts";
 import { MemtableEdit } from "./memtable/memtable.ts";
-import { findOlder, inMemtable, mayHold, type TableReader } from "./reading/stack.ts";
+import { findOlder, inMemtable, mayHold, type TableReader } from "./memtable/stack.ts";
 import type { Memtable, Stack } from "./types.ts";
 import { stackView } from "./reading/view.ts";
 

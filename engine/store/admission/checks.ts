@@ -22,7 +22,7 @@ import {
 import { protectionLog } from "../../protocol/protections.ts";
 import { closedFor } from "../../region/flashback.ts";
 import type { Replica } from "../../region/replica.ts";
-import { refusedByMerge } from "../../region/merge/propose.ts";
+import { refusedByMerge } from "../../region/merge-propose.ts";
 import { isJustDequeued, prepareForRequest } from "../../region/wake.ts";
 import { apiVersionOf, refuseVersion } from "./api-version.ts";
 import type { AdmissionTurn } from "./turn.ts";

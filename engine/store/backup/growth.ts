@@ -4,7 +4,7 @@ import type { KeyRange } from "../../base/range.ts";
 import { DataFile, type DataFileRequest } from "../../protocol/gen/kvrpcpb.ts";
 import { lengthOf } from "../../storage/backup-file/format.ts";
 import type { DataFileWriter } from "../../storage/backup-file/writer.ts";
-import type { TableReader } from "../../storage/lsm/reading/stack.ts";
+import type { TableReader } from "../../storage/lsm/memtable/stack.ts";
 import type { ReadView } from "../../storage/table/cache.ts";
 
 /** After a slice whose entries do not shrink. */

@@ -5,7 +5,7 @@ import * as tree from "../../base/tree.ts";
 import { isInitialized } from "../../region/descriptor.ts";
 import { encodeTombstone } from "../../region/meta.ts";
 import type { Replica } from "../../region/replica.ts";
-import { applyStateOf } from "../../region/snapshot/restore.ts";
+import { applyStateOf } from "../../region/restore-snapshot.ts";
 import type { ApplyState } from "../../storage/lsm/types.ts";
 import type { DiskTurn } from "./turn.ts";
 import { withLists } from "../../region/worklists.ts";

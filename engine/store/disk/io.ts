@@ -6,7 +6,7 @@ import type { Region } from "../../protocol/gen/metapb.ts";
 import { takeRecords } from "../../region/records.ts";
 import type { Persisting, TreePort } from "../../region/turn.ts";
 import type { DiskOperation } from "../../storage/disk.ts";
-import { isDividing } from "../../storage/lsm/excise.ts";
+import { isDividing } from "../../storage/lsm/compaction/excise.ts";
 import { dataBytes } from "../../storage/lsm/version.ts";
 import { isSameIngestion, waitingTables } from "../../storage/lsm/staged.ts";
 import type { ApplyState, IngestionId, StagedTables } from "../../storage/lsm/types.ts";

@@ -9,7 +9,7 @@ import { isLeader } from "../../raft/query.ts";
 import { encodeEntry } from "../../region/command.ts";
 import { propose } from "../../region/drive.ts";
 import { lacksGapTimestamp } from "../../region/feed-gaps.ts";
-import { isMergeSource } from "../../region/merge/state.ts";
+import { isMergeSource } from "../../region/merge-state.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
 import { requestTimestamp } from "../timestamps/oracle.ts";
 import type { FeedTurn } from "./turn.ts";

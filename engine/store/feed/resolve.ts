@@ -9,7 +9,7 @@ import * as tree from "../../base/tree.ts";
 import { boundInMemory } from "../../concurrency/resolved-ts.ts";
 import type { TsoResponse } from "../../protocol/gen/pdpb.ts";
 import { committed } from "../../raft/query.ts";
-import { isMergeSource } from "../../region/merge/state.ts";
+import { isMergeSource } from "../../region/merge-state.ts";
 import type { Replica } from "../../region/replica.ts";
 import { isHibernating } from "../../region/wake.ts";
 import { canPoll, pollFollowers } from "../leases/polls.ts";

@@ -14,7 +14,7 @@ import { collectGarbage } from "../../mvcc/gc.ts";
 import { decodeKey, keyOfVersion } from "../../mvcc/keys.ts";
 import { regionId, type Replica } from "../../region/replica.ts";
 import { tryRead } from "../../region/try-read.ts";
-import { tablesIn } from "../../storage/lsm/excise.ts";
+import { tablesIn } from "../../storage/lsm/compaction/excise.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
 import { endsBefore } from "../../storage/lsm/run.ts";
 import type { Stack } from "../../storage/lsm/types.ts";

@@ -10,7 +10,7 @@ import { earlierExpiry, isExpiredAt } from "../../mvcc/expiry.ts";
 import { isInitialized } from "../../region/descriptor.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import { isWaiting } from "../../region/try-read.ts";
-import { tablesIn } from "../../storage/lsm/excise.ts";
+import { tablesIn } from "../../storage/lsm/compaction/excise.ts";
 import { tableNumbered } from "../../storage/lsm/version.ts";
 import { admitsDeletes, throttlingOf } from "../flow/control.ts";
 import { isBusyWithClients } from "../load/bulk-rate.ts";

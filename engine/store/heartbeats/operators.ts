@@ -11,7 +11,7 @@ import { rememberPeers, type Replica } from "../../region/replica.ts";
 import { onSplitOrder } from "../split/requests.ts";
 import { mayVoidMemoryLocks, proposeMemoryLocks } from "../locks/memory.ts";
 import { onMergeOrder } from "../replicas/merges.ts";
-import { isInMerge } from "../../region/merge/propose.ts";
+import { isInMerge } from "../../region/merge-propose.ts";
 import { wakeForRequest } from "../../region/wake.ts";
 import type { HeartbeatsTurn } from "./turn.ts";
 

@@ -24,7 +24,7 @@ import {
   recordsOf,
   supersede,
 } from "../../concurrency/held.ts";
-import { isInMerge } from "../../region/merge/propose.ts";
+import { isInMerge } from "../../region/merge-propose.ts";
 import type { LocksTurn } from "./turn.ts";
 import { assert } from "../../base/assert.ts";
 

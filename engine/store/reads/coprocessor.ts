@@ -11,7 +11,7 @@ import { containsKey, idOf } from "../../region/descriptor.ts";
 import type { ReadView } from "../../storage/table/cache.ts";
 import { protectRead } from "../timestamps/oracle.ts";
 import type { ReadTask, TaskStep } from "./task.ts";
-import type { TableReader } from "../../storage/lsm/reading/stack.ts";
+import type { TableReader } from "../../storage/lsm/memtable/stack.ts";
 import type { ReadsTurn } from "./turn.ts";
 
 /** Runs one slice. `isNew`: the task's snapshot was taken just now. */

@@ -6,7 +6,7 @@ import { withLocks } from "../../concurrency/overlay.ts";
 import type { EmptyRange } from "../../mvcc/read/empty-ranges.ts";
 import type { RawMode } from "../../raw/command.ts";
 import type { Replica } from "../../region/replica.ts";
-import type { TableReader } from "../../storage/lsm/reading/stack.ts";
+import type { TableReader } from "../../storage/lsm/memtable/stack.ts";
 import { stackView } from "../../storage/lsm/reading/view.ts";
 import type { Stack } from "../../storage/lsm/types.ts";
 import type { ReadBudget } from "../../storage/read-budget.ts";

@@ -8,7 +8,7 @@ import type { Region } from "../../protocol/gen/metapb.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import { columnFamily, type RawRead } from "../../raw/request.ts";
 import { regionErrorReply, replyTooLarge } from "../../region/errors.ts";
-import type { TableReader } from "../../storage/lsm/reading/stack.ts";
+import type { TableReader } from "../../storage/lsm/memtable/stack.ts";
 import { ENTRY_WORK, ReadBudget, type TombstoneRuns } from "../../storage/read-budget.ts";
 import type { ColumnFamily } from "../../storage/types.ts";
 import type { ReadConfig, StoreEffect } from "../types.ts";

@@ -11,8 +11,8 @@ import { abandon, ensureSplitFlushed } from "../../region/destroy.ts";
 import { DETACHED_TERM, isDetached } from "../../region/detached.ts";
 import { regionNotFound } from "../../region/errors.ts";
 import { isStranger } from "../../region/members.ts";
-import { localSource } from "../../region/merge/apply.ts";
-import { isReservedFor } from "../../region/merge/state.ts";
+import { localSource } from "../../region/merge-apply.ts";
+import { isReservedFor } from "../../region/merge-state.ts";
 import { stageRecord } from "../../region/records.ts";
 import { Registry, noReplicas } from "../../region/registry.ts";
 import {
@@ -26,7 +26,7 @@ import { cancelGeneration } from "../../region/snapshot/generation.ts";
 import { withoutIncoming } from "../../region/snapshot/receive.ts";
 import { wake } from "../../region/wake.ts";
 import type { RecoveryTurn } from "./turn.ts";
-import { applyStateOf } from "../../region/snapshot/restore.ts";
+import { applyStateOf } from "../../region/restore-snapshot.ts";
 import type { TreePort, Turn } from "../../region/turn.ts";
 
 /** Does nothing before the replica's last split is flushed: a restart replays no detached log. */

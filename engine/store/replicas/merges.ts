@@ -8,14 +8,14 @@ import type { Region } from "../../protocol/gen/metapb.ts";
 import { firstIndex, isLeader, lastIndex, leader, progress } from "../../raft/query.ts";
 import { epochOf, idOf, isInitialized, isStale, peerIdOf } from "../../region/descriptor.ts";
 import { resumeApply } from "../../region/drive.ts";
-import { localSource } from "../../region/merge/apply.ts";
-import { isInMerge, proposeMergeStep } from "../../region/merge/propose.ts";
+import { localSource } from "../../region/merge-apply.ts";
+import { isInMerge, proposeMergeStep } from "../../region/merge-propose.ts";
 import {
   areMergeable,
   isMergeFlushed,
   isReservedFor,
   type Merging,
-} from "../../region/merge/state.ts";
+} from "../../region/merge-state.ts";
 import { regionId, type Replica, storeOf, withReplica } from "../../region/replica.ts";
 import { proposeMemoryLocks } from "../locks/memory.ts";
 import { checkStaleReplica } from "./stale.ts";

@@ -18,7 +18,7 @@ import { drive } from "../../region/drive.ts";
 import { tellRemoved } from "../../region/members.ts";
 import { raftConfig } from "../../region/raft-config.ts";
 import { rememberPeers, newReplica, type Replica, withReplica } from "../../region/replica.ts";
-import { canRestore } from "../../region/snapshot/restore.ts";
+import { canRestore } from "../../region/restore-snapshot.ts";
 import type { PeerRemoved, RaftEnvelope } from "../../region/types.ts";
 import type { RecoveredGroup } from "../../storage/types.ts";
 import { runLockChecks } from "../timestamps/lock-checks.ts";

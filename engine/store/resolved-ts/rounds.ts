@@ -14,7 +14,7 @@ import {
 import { ReportMinResolvedTsRequest, type TsoResponse } from "../../protocol/gen/pdpb.ts";
 import { committed, isLeader } from "../../raft/query.ts";
 import { epochOf, storeIdOf } from "../../region/descriptor.ts";
-import { isMergeSource } from "../../region/merge/state.ts";
+import { isMergeSource } from "../../region/merge-state.ts";
 import { type Replica, regionId } from "../../region/replica.ts";
 import { leasedRaft } from "../../region/support.ts";
 import { isWaiting, tryRead } from "../../region/try-read.ts";

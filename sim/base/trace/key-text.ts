@@ -6,7 +6,7 @@ import {
   SUFFIX_BYTES,
 } from "../../../engine/base/memcomparable.ts";
 import { likelyTupleText } from "../../../engine/base/tuple-text.ts";
-import { keyText } from "../../../engine/client/bytes.ts";
+import { keyText } from "../../../client/core/bytes.ts";
 
 /** The prefixes of a keyspace, and of a program's further embedded database. */
 // oxlint-disable-next-line no-control-regex

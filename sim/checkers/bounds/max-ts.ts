@@ -10,8 +10,8 @@ import { STORE_STEPPED } from "../../kernel/events.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
 import { expectedFailures } from "../failures.ts";
-import { publishedOf } from "../published/state.ts";
-import { replicaIn, verify } from "../published/step.ts";
+import { publishedOf } from "../published-state.ts";
+import { replicaIn, verify } from "../published-step.ts";
 
 export function watchMaxTsSyncs(world: World): void {
   /** By store and region, the timestamps that leaders have yet to cover. */

@@ -18,7 +18,7 @@ import { STORE_STEPPED, type StoreTransition } from "../../kernel/events.ts";
 import { on, perRun } from "../../kernel/run-state.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
 import { expectedFailures } from "../failures.ts";
-import { type Problem, verify } from "../published/step.ts";
+import { type Problem, verify } from "../published-step.ts";
 import { allowedGc } from "../safe-points.ts";
 import { skipped } from "../verdict.ts";
 import { archiveOf, missingChange, NEVER, type StoredChange } from "../version-archive.ts";

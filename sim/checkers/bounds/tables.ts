@@ -16,7 +16,7 @@ import { STORE_CHANGED } from "../../kernel/events.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { World } from "../../kernel/world.ts";
 import { tablesOf } from "../named-tables.ts";
-import { type Problem, verify } from "../published/step.ts";
+import { type Problem, verify } from "../published-step.ts";
 import { skipped } from "../verdict.ts";
 
 /** The most records that one run reads. */

@@ -13,7 +13,7 @@ import { ensure } from "../../base/collections.ts";
 import { CALL_ENDED, REPLICA_CHANGED, REQUEST_SENT } from "../../kernel/events.ts";
 import { on, type PerRun, perRun } from "../../kernel/run-state.ts";
 import type { Call, Outcome, World } from "../../kernel/world.ts";
-import { publishedOf } from "../published/state.ts";
+import { publishedOf } from "../published-state.ts";
 import { transactionSafePoint } from "../safe-points.ts";
 import { archiveOf } from "../version-archive.ts";
 

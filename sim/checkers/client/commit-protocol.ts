@@ -4,8 +4,8 @@
  */
 import type { Key } from "../../../engine/base/bytes.ts";
 import { composeTimestamp, MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
-import type { ClientEvent } from "../../../engine/client/events.ts";
-import type { Answer, Direct, Ports } from "../../../engine/client/ports.ts";
+import type { ClientEvent } from "../../../client/core/events.ts";
+import type { Answer, Direct, Ports } from "../../../client/core/ports.ts";
 import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdReply, TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { ensure } from "../../base/collections.ts";

@@ -6,7 +6,7 @@
 import * as idMap from "../../../engine/base/id-map.ts";
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import * as tree from "../../../engine/base/tree.ts";
-import type { Ports } from "../../../engine/client/ports.ts";
+import type { Ports } from "../../../client/core/ports.ts";
 import { decodeLock, holdersOf } from "../../../engine/mvcc/record/lock.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { view as viewOf } from "../../../engine/store/query.ts";

@@ -3,16 +3,16 @@
  * backup's streams have resolved, and each move of its GC barrier against what is stored.
  */
 import { escaped, inRange } from "../../../engine/base/bytes.ts";
-import { openChain } from "../../../engine/client/backup/chain.ts";
+import { openChain } from "../../../backup/core/chain.ts";
 import {
   changesOf,
   commitTsOf,
   readSegment,
   timestampKey,
   userKeyOf,
-} from "../../../engine/client/backup/log-segment.ts";
-import type { Digest, Directory } from "../../../engine/client/backup/ports.ts";
-import type { Ports } from "../../../engine/client/ports.ts";
+} from "../../../backup/core/log-segment.ts";
+import type { Digest, Directory } from "../../../backup/core/ports.ts";
+import type { Ports } from "../../../client/core/ports.ts";
 import { encodeKey } from "../../../engine/mvcc/keys.ts";
 import type { PdCall } from "../../../engine/protocol/services.ts";
 import { type ClientKeyspace, clientKeyspace } from "../../cluster/keyspaces.ts";

@@ -6,7 +6,7 @@
 import { escaped, inRange, type Key } from "../../../engine/base/bytes.ts";
 import * as idMap from "../../../engine/base/id-map.ts";
 import * as tree from "../../../engine/base/tree.ts";
-import type { Answer, Ports } from "../../../engine/client/ports.ts";
+import type { Answer, Ports } from "../../../client/core/ports.ts";
 import { encodeKey } from "../../../engine/mvcc/keys.ts";
 import { decodeLock, holdersOf } from "../../../engine/mvcc/record/lock.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
@@ -16,7 +16,7 @@ import { EVENT_HANDLED, STORE_STEPPED } from "../../kernel/events.ts";
 import { on, perRun } from "../../kernel/run-state.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
 import { expectedFailures } from "../failures.ts";
-import { groupRecord, processRecord } from "../published/state.ts";
+import { groupRecord, processRecord } from "../published-state.ts";
 import { passed, skipped, violated } from "../verdict.ts";
 import { archiveOf } from "../version-archive.ts";
 import { keyErrorsOf, type ResponseErrors } from "./causes.ts";

@@ -2,7 +2,7 @@
  * Records how long a client has waited for servers. A call without a time limit of its own, such
  * as a rollback, may take as long as its requests, and one backoff after each that has failed.
  */
-import type { Answer, Ports } from "../../../engine/client/ports.ts";
+import type { Answer, Ports } from "../../../client/core/ports.ts";
 import type { Error as RegionError } from "../../../engine/protocol/gen/errorpb.ts";
 import type { ResponseHeader } from "../../../engine/protocol/gen/pdpb.ts";
 import type { PdReply, TikvCall, TikvReply } from "../../../engine/protocol/services.ts";

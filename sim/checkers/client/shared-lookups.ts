@@ -2,8 +2,8 @@
  * The concurrent calls of a client share their lookups at PD, but not their aborts and deadlines.
  * Both hold during faults too.
  */
-import type { ClientError } from "../../../engine/client/errors.ts";
-import type { Ports, Signal } from "../../../engine/client/ports.ts";
+import type { ClientError } from "../../../client/core/errors.ts";
+import type { Ports, Signal } from "../../../client/core/ports.ts";
 import type { PdCall } from "../../../engine/protocol/services.ts";
 import { ensure } from "../../base/collections.ts";
 import type { World } from "../../kernel/world.ts";

@@ -19,7 +19,7 @@ import {
 } from "../../kernel/events.ts";
 import { type PerRun, emit, eventType, on, perRun } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
-import { verify } from "../published/step.ts";
+import { verify } from "../published-step.ts";
 import { type CheckName, checkName, passed, skipped, violated } from "../verdict.ts";
 import {
   type Acknowledged,

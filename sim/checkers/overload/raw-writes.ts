@@ -7,8 +7,8 @@
  * The scenario `raw-writes` judges the order of one raw client's calls through such refusals.
  */
 import type { Key } from "../../../engine/base/bytes.ts";
-import type { Answer } from "../../../engine/client/ports.ts";
-import { overloadOf } from "../../../engine/client/routing/route-errors.ts";
+import type { Answer } from "../../../client/core/ports.ts";
+import { overloadOf } from "../../../client/core/routing/route-errors.ts";
 import type { RawPutRequest, RawPutResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { ensure } from "../../base/collections.ts";

@@ -1,5 +1,5 @@
 /** What a cluster without faults must serve below and above its capacity (design note 030). */
-import type { ClientError } from "../../../engine/client/errors.ts";
+import type { ClientError } from "../../../client/core/errors.ts";
 import { placedReplicas } from "../../cluster/replicas.ts";
 import { serverOf } from "../../cluster/service/server.ts";
 import { RAFT_MESSAGE_PRODUCED } from "../../kernel/events.ts";

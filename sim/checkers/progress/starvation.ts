@@ -9,7 +9,7 @@ import type { StoreState } from "../../../engine/store/state.ts";
 import { STORE_STEPPED, type StoreTransition } from "../../kernel/events.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
-import { verify } from "../published/step.ts";
+import { verify } from "../published-step.ts";
 import { hasDiskFault } from "./nearby-faults.ts";
 
 const AUDIT_MS = 400;

@@ -2,8 +2,8 @@
 import { composeTimestamp } from "../../../engine/base/timestamp.ts";
 import type { PlacementReply } from "../../../engine/placement/types.ts";
 import { readClock } from "../../clock/clock.ts";
-import { type PlacementStep, type Problem, verify } from "./step.ts";
-import { publishedOf } from "./state.ts";
+import { type PlacementStep, type Problem, verify } from "../published-step.ts";
+import { publishedOf } from "../published-state.ts";
 
 export function checkAllocatorBounds(step: PlacementStep): void {
   const { before, after } = step;

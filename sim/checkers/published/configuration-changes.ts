@@ -4,7 +4,7 @@
 import type { PeerId } from "../../../engine/base/ids.ts";
 import type { Progress } from "../../../engine/raft/progress.ts";
 import type { Configuration } from "../../../engine/raft/types.ts";
-import { type PeerStep, type Problem, verify, isQuorum } from "./step.ts";
+import { type PeerStep, type Problem, verify, isQuorum } from "../published-step.ts";
 
 export function checkConfigurationChange(peer: PeerStep): void {
   const { step, region, before, after } = peer;

@@ -9,7 +9,7 @@ import {
   type Problem,
   verify,
   flushedIndex,
-} from "./step.ts";
+} from "../published-step.ts";
 
 /** Notes the log writes that the step's inputs complete. */
 export function recordSyncs({ record, before, inputs }: Step): void {

@@ -3,10 +3,10 @@
  * point, barriers and the oracle. A store's are at or below PD's. The same holds in each keyspace.
  */
 import { composeTimestamp } from "../../../engine/base/timestamp.ts";
-import { type StoreStep, type PlacementStep, type Problem, verify } from "./step.ts";
+import { type StoreStep, type PlacementStep, type Problem, verify } from "../published-step.ts";
 import { allowedGc } from "../safe-points.ts";
 import { checkGrace } from "./gc-grace.ts";
-import { publishedOf } from "./state.ts";
+import { publishedOf } from "../published-state.ts";
 import { checkedPointOf, NEVER, type SafePoints } from "../../../engine/placement/safe-point.ts";
 import { keyspaceById, listKeyspaces } from "../../../engine/placement/keyspaces/keyspaces.ts";
 

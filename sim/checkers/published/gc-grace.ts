@@ -1,7 +1,7 @@
 /** A running store enforces a safe point only when it has known it for its grace period. */
 import type { StoreMachine } from "../../kernel/world.ts";
 import { type PerRun, perRun } from "../../kernel/run-state.ts";
-import { type StoreStep, verify } from "./step.ts";
+import { type StoreStep, verify } from "../published-step.ts";
 
 /** When each store was first told each transaction safe point, by its own clock. */
 const heard: PerRun<Map<StoreMachine, Map<bigint, number>>> = perRun(() => new Map());

@@ -5,8 +5,8 @@ import type { RaftState } from "../../../engine/raft/state.ts";
 import type { StoreState } from "../../../engine/store/index.ts";
 import { QUARANTINE_ENDED } from "../../../engine/store/disk/damage.ts";
 import { latentDamage } from "../../../engine/store/disk/latent-damage.ts";
-import { responsesOf } from "./state.ts";
-import { type PeerStep, type Problem, verify, isQuorum } from "./step.ts";
+import { responsesOf } from "../published-state.ts";
+import { type PeerStep, type Problem, verify, isQuorum } from "../published-step.ts";
 import { isAtAppliedSplit } from "../durability/acknowledged.ts";
 
 export function checkLeader(peer: PeerStep): void {

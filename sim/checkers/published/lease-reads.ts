@@ -13,7 +13,7 @@ import {
   type StoreStep,
   unjudged,
   verify,
-} from "./step.ts";
+} from "../published-step.ts";
 
 /** A read that is answered in the step in which it arrives has had no time for a read index. */
 export function checkLocalRead(

@@ -15,7 +15,7 @@ import {
   replicaIn,
   unjudged,
   SEVERAL_INPUTS,
-} from "./step.ts";
+} from "../published-step.ts";
 import type { Wait } from "../../../engine/concurrency/deadlock.ts";
 import type { Waiter } from "../../../engine/concurrency/wait-queues.ts";
 

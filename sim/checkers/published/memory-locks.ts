@@ -10,7 +10,7 @@ import { entryAt } from "../../../engine/raft/log.ts";
 import { decodeEntry } from "../../../engine/region/command.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
-import { type Problem, replicaIn, type StoreStep, verify } from "./step.ts";
+import { type Problem, replicaIn, type StoreStep, verify } from "../published-step.ts";
 
 export function checkMemoryLocks(step: StoreStep): void {
   const [before, after] = [step.before.locks.held.tables, step.after.locks.held.tables];

@@ -6,9 +6,9 @@ import * as idMap from "../../../engine/base/id-map.ts";
 import { resolved } from "../../../engine/placement/index.ts";
 import { PeerRole } from "../../../engine/protocol/gen/metapb.ts";
 import { isDetached } from "../../../engine/region/detached.ts";
-import { safeTsIn } from "./resolved-ts.ts";
-import { type PlacementStep, type StoreStep, verify } from "./step.ts";
-import { publishedOf } from "./state.ts";
+import { safeTsIn } from "../published-resolved-ts.ts";
+import { type PlacementStep, type StoreStep, verify } from "../published-step.ts";
+import { publishedOf } from "../published-state.ts";
 
 /** The report is at or below each replica's safe ts. Only a new member may lack one. */
 export function checkMinResolvedTs(step: StoreStep, reported: bigint): void {

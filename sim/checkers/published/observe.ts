@@ -19,9 +19,9 @@ import { checkDuplicateDetection, checkPlacementReads } from "./read-floors.ts";
 import { checkRegion, checkStoreMessage, checkRegionHeartbeat } from "./regions.ts";
 import { recordRequests, checkReply, checkAllAnswered, isSingleRequest } from "./requests.ts";
 import { checkMinResolvedTs, recordMinResolvedTs } from "./min-resolved-ts.ts";
-import { checkResolvedTs, checkSharedTs, checkOwnSafeTs } from "./resolved-ts.ts";
+import { checkResolvedTs, checkSharedTs, checkOwnSafeTs } from "../published-resolved-ts.ts";
 import { checkScheduler } from "./scheduler.ts";
-import { groupRecord, processRecord } from "./state.ts";
+import { groupRecord, processRecord } from "../published-state.ts";
 import {
   type StoreStep,
   type PlacementStep,
@@ -30,7 +30,7 @@ import {
   replicaIn,
   unjudged,
   CHANGED,
-} from "./step.ts";
+} from "../published-step.ts";
 import { checkWithdrawals, recordSupport } from "./support.ts";
 import { checkVotes } from "./votes.ts";
 import { checkAccounting } from "../resources/accounting.ts";

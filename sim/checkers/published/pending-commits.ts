@@ -13,8 +13,15 @@ import type { TikvCall } from "../../../engine/protocol/services.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
 import { expectedFailures } from "../failures.ts";
-import type { OpenRequest, TimestampedRead } from "./state.ts";
-import { protectedTs, replicaIn, type StoreStep, verify, unjudged, CHANGED } from "./step.ts";
+import type { OpenRequest, TimestampedRead } from "../published-state.ts";
+import {
+  protectedTs,
+  replicaIn,
+  type StoreStep,
+  verify,
+  unjudged,
+  CHANGED,
+} from "../published-step.ts";
 
 export const isTimestamped = (call: TikvCall): call is TimestampedRead =>
   call.method === "KvGet" ||

@@ -4,8 +4,8 @@ import type { PeerId } from "../../../engine/base/ids.ts";
 import { entrySize } from "../../../engine/raft/log.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { RaftMessage } from "../../../engine/raft/types.ts";
-import { type GroupRecord, responsesOf } from "./state.ts";
-import { type PeerStep, type Problem, verify } from "./step.ts";
+import { type GroupRecord, responsesOf } from "../published-state.ts";
+import { type PeerStep, type Problem, verify } from "../published-step.ts";
 import { grantProblem } from "./votes.ts";
 import { checkMessageIsNeeded } from "../resources/raft-work.ts";
 

@@ -8,7 +8,7 @@ import { keyOfVersion, rangeOf } from "../../../engine/mvcc/keys.ts";
 import type { PrewriteRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { Running } from "../../../engine/store/scheduler/state.ts";
 import { archiveOf, NEVER, valueAt } from "../version-archive.ts";
-import type { Problem, StoreStep } from "./step.ts";
+import type { Problem, StoreStep } from "../published-step.ts";
 
 /** Call when the store proposes the entry. It holds no latches but that of the primary. */
 export function rangePrewriteProblem(

@@ -3,8 +3,8 @@
  * `requests.ts` checks the same for the unary reads of a store.
  */
 import type { PlacementCall } from "../../../engine/placement/types.ts";
-import { type PlacementStep, replicaIn, type StoreStep, verify } from "./step.ts";
-import { publishedOf } from "./state.ts";
+import { type PlacementStep, replicaIn, type StoreStep, verify } from "../published-step.ts";
+import { publishedOf } from "../published-state.ts";
 
 /** Calls that only a leader answers, from the catalog. A store learns its state by heartbeats. */
 const CATALOG_READS: ReadonlySet<PlacementCall["method"]> = new Set([

@@ -7,11 +7,11 @@ import type { Context } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { epochOf, isInitialized } from "../../../engine/region/descriptor.ts";
 import { isDetached } from "../../../engine/region/detached.ts";
-import { isMergeSource } from "../../../engine/region/merge/state.ts";
+import { isMergeSource } from "../../../engine/region/merge-state.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import { isSynced } from "../../../engine/store/timestamps/max-ts.ts";
-import type { OpenRequest } from "./state.ts";
-import { replicaIn, type StoreStep, verify, unjudged, CHANGED } from "./step.ts";
+import type { OpenRequest } from "../published-state.ts";
+import { replicaIn, type StoreStep, verify, unjudged, CHANGED } from "../published-step.ts";
 
 /** These are also rejected by the target of a merge, and after a change of members. */
 const EPOCH_CHANGES: ReadonlySet<TikvCall["method"]> = new Set([

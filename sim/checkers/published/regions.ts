@@ -6,7 +6,7 @@ import type { Replica } from "../../../engine/region/replica.ts";
 import type { StoreMessage } from "../../../engine/region/types.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import { checkIngestAck, checkIngestProposals } from "../staging.ts";
-import { groupRecord, responsesOf } from "./state.ts";
+import { groupRecord, responsesOf } from "../published-state.ts";
 import {
   type StoreStep,
   type Problem,
@@ -16,7 +16,7 @@ import {
   unjudged,
   CHANGED,
   SEVERAL_INPUTS,
-} from "./step.ts";
+} from "../published-step.ts";
 import { membersText, rangeText } from "../../base/trace/region-text.ts";
 
 export function checkRegion(step: StoreStep, before: Replica | undefined, after: Replica): void {

@@ -12,9 +12,14 @@ import { checkLocalRead } from "./lease-reads.ts";
 import { checkPendingCommits, isTimestamped, timestampOf } from "./pending-commits.ts";
 import { checkFloor } from "./read-floors.ts";
 import { checkRegionError } from "./region-errors.ts";
-import { safeTsIn } from "./resolved-ts.ts";
+import { safeTsIn } from "../published-resolved-ts.ts";
 import { checkMaxTsOfWrite } from "./scheduler.ts";
-import { type OpenRequest, groupRecord, type TimestampedRead, publishedOf } from "./state.ts";
+import {
+  type OpenRequest,
+  groupRecord,
+  type TimestampedRead,
+  publishedOf,
+} from "../published-state.ts";
 import {
   type StoreStep,
   verify,
@@ -23,7 +28,7 @@ import {
   unjudged,
   CHANGED,
   SEVERAL_INPUTS,
-} from "./step.ts";
+} from "../published-step.ts";
 import { checkTouchedKeys } from "./touched-keys.ts";
 import { checkRead } from "../reads.ts";
 import { checkPageSize } from "../resources/sizes.ts";

@@ -9,8 +9,8 @@ import type { StoreState } from "../../../engine/store/state.ts";
 import { reached } from "../../cluster/coverage-points.ts";
 import { blocks, timestampOf } from "./pending-commits.ts";
 import { rangePrewriteProblem } from "./range-prewrites.ts";
-import { groupRecord, type OpenRequest, publishedOf } from "./state.ts";
-import { protectedTs, type StoreStep, type Problem, verify, replicaIn } from "./step.ts";
+import { groupRecord, type OpenRequest, publishedOf } from "../published-state.ts";
+import { protectedTs, type StoreStep, type Problem, verify, replicaIn } from "../published-step.ts";
 import type { Running } from "../../../engine/store/scheduler/state.ts";
 
 const LOCKS_PER_ENTRY = 256;

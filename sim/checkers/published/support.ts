@@ -3,8 +3,8 @@ import * as idMap from "../../../engine/base/id-map.ts";
 import type { StoreId } from "../../../engine/base/ids.ts";
 import type { LeaseResponse } from "../../../engine/region/lease-messages.ts";
 import { storeOf } from "../../../engine/region/replica.ts";
-import { groupRecord, responsesOf } from "./state.ts";
-import { type StoreStep, verify } from "./step.ts";
+import { groupRecord, responsesOf } from "../published-state.ts";
+import { type StoreStep, verify } from "../published-step.ts";
 
 /** Counts the response to store `to` as a heartbeat response of each of those followers. */
 export function recordSupport(step: StoreStep, to: number, response: LeaseResponse): void {

@@ -13,7 +13,7 @@ import { decodeKey, keyOfVersion } from "../../../engine/mvcc/keys.ts";
 import type { KeyRange } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { TIKV_SERVICE, type TikvCall, type TikvReply } from "../../../engine/protocol/services.ts";
 import type { KvOperation } from "../../../engine/storage/types.ts";
-import { type StoreStep, verify } from "./step.ts";
+import { type StoreStep, verify } from "../published-step.ts";
 
 /** One request in so many is judged. */
 const SAMPLE = 3;

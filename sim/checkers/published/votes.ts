@@ -1,8 +1,8 @@
 /** A vote needs an up-to-date log and an expired lease, and a leader needs a quorum of votes. */
 import type { RaftState } from "../../../engine/raft/state.ts";
 import type { VoteRequest } from "../../../engine/raft/types.ts";
-import { responsesOf, publishedOf } from "./state.ts";
-import { type PeerStep, type Problem, verify, receivedBy, isQuorum } from "./step.ts";
+import { responsesOf, publishedOf } from "../published-state.ts";
+import { type PeerStep, type Problem, verify, receivedBy, isQuorum } from "../published-step.ts";
 
 export function checkVotes(peer: PeerStep): void {
   const { step, region, before, after } = peer;

@@ -9,7 +9,7 @@ import { itemsOf } from "../../../engine/base/queue.ts";
 import { countedSlots } from "../../../engine/region/applied-writes.ts";
 import { isInitialized } from "../../../engine/region/descriptor.ts";
 import type { StoreState } from "../../../engine/store/state.ts";
-import { type StoreStep, type Problem, verify } from "../published/step.ts";
+import { type StoreStep, type Problem, verify } from "../published-step.ts";
 import { mismatch } from "./etcd-accounting.ts";
 
 export function checkAccounting(step: StoreStep): void {

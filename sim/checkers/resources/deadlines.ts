@@ -19,7 +19,7 @@ import {
   verify,
   replicaIn,
   isQuorum,
-} from "../published/step.ts";
+} from "../published-step.ts";
 import { type Grace, graceBound, longestGrace } from "./grace.ts";
 
 const AUDIT_MS = 500;

@@ -5,7 +5,7 @@ import { KEY_OVERHEAD_BYTES } from "../../../engine/placement/etcd/limits.ts";
 import { type EtcdStore, findLease, type KeyEvent } from "../../../engine/placement/etcd/store.ts";
 import type { Watching } from "../../../engine/placement/watch-state.ts";
 import type { KeyValue } from "../../../engine/protocol/gen/mvccpb.ts";
-import type { Problem } from "../published/step.ts";
+import type { Problem } from "../published-step.ts";
 
 const sizeOfPair = (pair: KeyValue | undefined): number =>
   pair === undefined ? 0 : KEY_OVERHEAD_BYTES + pair.key.length + pair.value.length;

@@ -3,7 +3,7 @@
  * uses none of the engine's functions, and takes overload from the ticks that it has seen.
  */
 import type { Delays } from "../../../engine/raft/delays.ts";
-import type { Step } from "../published/step.ts";
+import type { Step } from "../published-step.ts";
 
 /** The unit is one election timeout. */
 const LATE_TICK = 0.25;

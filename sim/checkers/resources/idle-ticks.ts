@@ -1,6 +1,6 @@
 /** A tick that the runtime would skip (`engine/store/idle-ticks.ts`) does nothing. */
 import { skippableTicks } from "../../../engine/store/idle-ticks.ts";
-import { type StoreStep, verify } from "../published/step.ts";
+import { type StoreStep, verify } from "../published-step.ts";
 
 export function checkIdleTick(step: StoreStep): void {
   const { before, after, inputs, nowMs } = step;

@@ -13,7 +13,7 @@ import {
   replicaIn,
   unjudged,
   SEVERAL_INPUTS,
-} from "../published/step.ts";
+} from "../published-step.ts";
 
 type Message<Type> = Extract<RaftMessage, { type: Type }>;
 

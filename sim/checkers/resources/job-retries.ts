@@ -11,7 +11,7 @@ import { STORE_STEPPED } from "../../kernel/events.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
 import { expectedFailures } from "../failures.ts";
-import { type Problem, verify } from "../published/step.ts";
+import { type Problem, verify } from "../published-step.ts";
 import type { TableDamage } from "../../../engine/storage/table/types.ts";
 
 /** After a failed write, a store waits this long unless it freezes a memtable. */

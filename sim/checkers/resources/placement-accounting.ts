@@ -17,7 +17,7 @@ import { settingsOf } from "../../../engine/placement/schedule/cluster/view.ts";
 import type { Scheduling } from "../../../engine/placement/schedule/state.ts";
 import type { PlacementState } from "../../../engine/placement/state.ts";
 import { ensure } from "../../base/collections.ts";
-import { type PlacementStep, type Problem, verify } from "../published/step.ts";
+import { type PlacementStep, type Problem, verify } from "../published-step.ts";
 import { etcdStoreProblem, watchingProblem } from "./etcd-accounting.ts";
 
 /** Sums by store, and then by name. */

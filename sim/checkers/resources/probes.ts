@@ -2,7 +2,7 @@
 import { nextIndex } from "../../../engine/base/ids.ts";
 import { termAt } from "../../../engine/raft/log.ts";
 import type { RaftMessage } from "../../../engine/raft/types.ts";
-import { type PeerStep, type Problem, receivedBy } from "../published/step.ts";
+import { type PeerStep, type Problem, receivedBy } from "../published-step.ts";
 
 /** For a message that a step with a single input sends. */
 export function probeProblem(peer: PeerStep, to: number, message: RaftMessage): Problem {

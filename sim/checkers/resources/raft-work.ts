@@ -15,7 +15,7 @@ import {
   isQuorum,
   unjudged,
   SEVERAL_INPUTS,
-} from "../published/step.ts";
+} from "../published-step.ts";
 import { probeProblem } from "./probes.ts";
 
 export function checkRaftWork(peer: PeerStep): void {

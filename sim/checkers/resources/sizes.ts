@@ -5,7 +5,7 @@
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { entryAt } from "../../../engine/raft/log.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
-import { type StoreStep, verify } from "../published/step.ts";
+import { type StoreStep, verify } from "../published-step.ts";
 import { isDetached } from "../../../engine/region/detached.ts";
 
 const ENTRY_HEADER_BYTES = 32;

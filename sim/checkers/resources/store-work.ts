@@ -4,7 +4,7 @@ import type { Ticket } from "../../../engine/base/ids.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
 import { isOracleBehind } from "../../../engine/store/timestamps/older-oracle.ts";
 import { isFaultFree } from "../client/ended-transactions.ts";
-import { type StoreStep, type Problem, verify, replicaIn } from "../published/step.ts";
+import { type StoreStep, type Problem, verify, replicaIn } from "../published-step.ts";
 import type { PendingPdCall } from "../../../engine/store/pd/state.ts";
 
 export function checkPdCall(step: StoreStep, ticket: Ticket): void {

@@ -9,7 +9,7 @@ import type { KeySpan } from "../../../engine/placement/policy/range-index.ts";
 import { CONSTRAINT_OPS, RULE_ROLES } from "../../../engine/placement/policy/rules.ts";
 import { type SettingName, SETTINGS } from "../../../engine/placement/policy/settings.ts";
 import { settingsOf } from "../../../engine/placement/schedule/cluster/view.ts";
-import type { Problem } from "../published/step.ts";
+import type { Problem } from "../published-step.ts";
 
 const VERSION = /^(v?\d+\.\d+\.\d+([-+][\w.+-]+)?)?$/;
 const NAME = /^[-\w]{1,20}$/;

@@ -18,7 +18,7 @@ import { below, pick, type Random } from "../../base/random.ts";
 import { readerOf } from "../../disk/reader.ts";
 import type { StoreMachine } from "../../kernel/world.ts";
 import { show } from "../protocol/match.ts";
-import type { Problem } from "../published/step.ts";
+import type { Problem } from "../published-step.ts";
 import { copyOf } from "./refusals.ts";
 
 const PERIOD_MS = 10_000_000;

@@ -17,7 +17,7 @@ import { PLACEMENT_STEPPED, RAFT_MESSAGE_PRODUCED, STORE_STEPPED } from "../../k
 import { on } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
 import { runCodec } from "../failures.ts";
-import { verify } from "../published/step.ts";
+import { verify } from "../published-step.ts";
 import { checkName } from "../verdict.ts";
 import { variantsOf } from "./values.ts";
 

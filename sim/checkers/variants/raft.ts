@@ -7,7 +7,7 @@ import { termAt } from "../../../engine/raft/log.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
 import { type Step, step } from "../../../engine/raft/step.ts";
 import type { RaftInput } from "../../../engine/raft/types.ts";
-import { isQuorum, type Problem } from "../published/step.ts";
+import { isQuorum, type Problem } from "../published-step.ts";
 
 type Judge = (what: string, run: () => Problem) => void;
 

@@ -15,7 +15,7 @@ import { Registry } from "../../../engine/region/registry.ts";
 import { NO_GENERATION } from "../../../engine/storage/lsm/memtable/memtable.ts";
 import type { TableCache } from "../../../engine/storage/table/cache.ts";
 import * as store from "../../../engine/store/index.ts";
-import { type Problem, replicaIn } from "../published/step.ts";
+import { type Problem, replicaIn } from "../published-step.ts";
 
 type State = store.StoreState;
 type Received = Extract<store.StoreInput, { type: "received" }>;

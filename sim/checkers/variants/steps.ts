@@ -18,7 +18,7 @@ import { PLACEMENT_STEPPED, STORE_STEPPED } from "../../kernel/events.ts";
 import { SIMULATED_PORTS } from "../../kernel/machines/eval-ports.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
-import { type Problem, replicaIn } from "../published/step.ts";
+import { type Problem, replicaIn } from "../published-step.ts";
 import { accountingProblem } from "../resources/accounting.ts";
 import { type CheckName, checkName, passed, violated } from "../verdict.ts";
 import { tryStart } from "./commit-times.ts";

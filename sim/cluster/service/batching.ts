@@ -1,8 +1,8 @@
 /** Half of the links from clients to stores carry batches, as the client library sends them. */
-import { Ending } from "../../../engine/client/calls/signals.ts";
-import { commandOf } from "../../../engine/client/transport/batch-commands.ts";
-import { CommandStream } from "../../../engine/client/transport/command-stream.ts";
-import type { CallOptions } from "../../../engine/client/ports.ts";
+import { Ending } from "../../../client/core/calls/signals.ts";
+import { commandOf } from "../../../client/core/transport/batch-commands.ts";
+import { CommandStream } from "../../../client/core/transport/command-stream.ts";
+import type { CallOptions } from "../../../client/core/ports.ts";
 import { TIKV_SERVICE, type TikvCall } from "../../../engine/protocol/services.ts";
 import type { StreamEvents } from "../../../engine/service/rpc.ts";
 import { reached } from "../coverage-points.ts";

@@ -2,7 +2,7 @@
  * Puts the machines of `engine/service/` between the callers and the servers of a run. In other
  * runs a call goes straight into its server's inbox, which takes fewer events.
  */
-import { failureReason } from "../../../engine/client/calls/call-errors.ts";
+import { failureReason } from "../../../client/core/calls/call-errors.ts";
 import {
   CHANGE_DATA_SERVICE,
   PD_METHODS,

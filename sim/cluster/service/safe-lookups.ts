@@ -1,4 +1,4 @@
-/** Puts `engine/service/safe-lookups/` in front of the members, as `runtime/node/` does. */
+/** Puts `engine/service/safe-lookups/` in front of the members, as `server/node/` does. */
 import { BASE_LEVEL } from "../../../engine/base/features.ts";
 import { storeById } from "../../../engine/placement/catalog/stores.ts";
 import { catalogOf, isLeader } from "../../../engine/placement/index.ts";

@@ -1,6 +1,6 @@
 /**
  * The gRPC server of one simulated process: the handlers of `engine/service/`, chained as in
- * `runtime/node/`. It goes on while its process is paused.
+ * `server/node/`. It goes on while its process is paused.
  */
 import { isLeader, leaderOf } from "../../../engine/placement/index.ts";
 import { methodOfPath } from "../../../engine/placement/methods.ts";

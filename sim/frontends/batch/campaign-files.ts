@@ -1,4 +1,4 @@
-/** What campaigns need of the machine they run on (`simhost/campaign/files.ts` for Node). */
+/** What campaigns need of the machine they run on (`cli/sim/campaign/files.ts` for Node). */
 
 /** A campaign's directory, locked until it is closed. */
 export interface CampaignFiles {

@@ -1,6 +1,6 @@
 /**
  * What the command needs of the machine it runs on. The command itself is as pure as the rest of
- * the simulator; `simhost/cli/sim.ts` gives it Node.
+ * the simulator; `cli/sim/sim.ts` gives it Node.
  */
 import type { Attempted, CampaignHost } from "./campaign-files.ts";
 import type { Drain } from "../../kernel/world.ts";

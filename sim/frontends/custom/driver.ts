@@ -3,7 +3,7 @@
  * named decision with its own random stream, so the shrinker can remove it without changing others.
  */
 import { assert } from "../../../engine/base/assert.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
+import { ClientError } from "../../../client/core/errors.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import { clockOf } from "../../clock/clock.ts";
 import { pickNamed } from "../../base/decisions/choices.ts";
@@ -16,10 +16,10 @@ import type { Client, Guest, World } from "../../kernel/world.ts";
 import { CALM } from "../../network/network.ts";
 import type { Random } from "../../base/random.ts";
 import type { WorkloadDriver } from "../../runs/scenario.ts";
-import { conclude } from "../simulation/ending.ts";
-import { RECOVERY_MS } from "../simulation/options.ts";
-import { processOf, type SimulatedProcess } from "../simulation/process.ts";
-import type { Watch } from "../simulation/simulation.ts";
+import { conclude } from "../proptest/ending.ts";
+import { RECOVERY_MS } from "../proptest/options.ts";
+import { processOf, type SimulatedProcess } from "../proptest/process.ts";
+import type { Watch } from "../proptest/simulation.ts";
 import { activeRecorder } from "../../runs/timeline/recorder.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
 import { countOutcome } from "../../checkers/history.ts";
@@ -282,7 +282,7 @@ export class ProgramDriver implements WorkloadDriver {
 }
 
 /** Stack frames of Node and of the simulator, which say nothing about the user's bug. */
-const OWN_FRAME = /\bnode:|\/dist\/(sim|simhost|runtime\/bundle)\//;
+const OWN_FRAME = /\bnode:|\/dist\/(sim|proptest|cli|bundle)\//;
 
 /** Faults make requests fail. Misuse of the client is a bug in the workload. */
 const isExpected = (error: unknown): boolean =>

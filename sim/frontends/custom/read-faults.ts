@@ -1,8 +1,8 @@
 /** Validates the `faults` of a scenario definition. */
 import { type FaultRule, ROLES, RULE_TYPES } from "../../faults/rules.ts";
 import { CERTAIN } from "../../base/random.ts";
-import { FAULT_NAMES } from "../simulation/faults.ts";
-import { faultsOf } from "../simulation/timed-faults.ts";
+import { FAULT_NAMES } from "../proptest/faults.ts";
+import { faultsOf } from "../proptest/timed-faults.ts";
 import {
   invalid,
   MAX_DURATION_MS,

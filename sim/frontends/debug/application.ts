@@ -4,7 +4,7 @@ import { type Line, seconds } from "../../base/trace/trace.ts";
 import { wordsOfEvent } from "../../kernel/event-label.ts";
 import type { Client, World, WorldEvent } from "../../kernel/world.ts";
 import { eventsUntil, timeAt } from "../../runs/event-log.ts";
-import { keysText } from "../simulation/story.ts";
+import { keysText } from "../proptest/story.ts";
 import { openCallsOf } from "./pending.ts";
 import type { Session } from "./session.ts";
 

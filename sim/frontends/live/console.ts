@@ -3,16 +3,16 @@
  * other, with the client library as users have it, so links to it can be cut too.
  */
 import { keyToBytes, prefixEnd } from "../../../engine/base/bytes.ts";
-import { type BytesLike, keyOf } from "../../../engine/client/bytes.ts";
-import { Cluster } from "../../../engine/client/routing/cluster.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
-import { RawClient } from "../../../engine/client/raw/raw-client.ts";
-import type { Transaction } from "../../../engine/client/txn/transaction.ts";
-import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import { type BytesLike, keyOf } from "../../../client/core/bytes.ts";
+import { Cluster } from "../../../client/core/routing/cluster.ts";
+import { ClientError } from "../../../client/core/errors.ts";
+import { RawClient } from "../../../client/core/raw/raw-client.ts";
+import type { Transaction } from "../../../client/core/txn/transaction.ts";
+import { TxnClient } from "../../../client/core/txn/txn-client.ts";
 import { readUtf8 } from "../../../engine/protocol/utf8.ts";
 import type { World } from "../../kernel/world.ts";
 import { join } from "../../workloads/async-client.ts";
-import { nameStoresIn } from "../simulation/store-names.ts";
+import { nameStoresIn } from "../proptest/store-names.ts";
 import { CONSOLE_NAME, describeUserAction, type Mode, type Operation } from "./user-action.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
 import { activeRecorder } from "../../runs/timeline/recorder.ts";

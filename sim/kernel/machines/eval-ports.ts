@@ -4,10 +4,10 @@
  */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
 import { crc64 } from "../../../engine/base/checksum.ts";
-import { compileOffloaded } from "../../../engine/coprocessor/expression/offloaded.ts";
+import { compileOffloaded } from "../../../engine/coprocessor/compile/offloaded.ts";
 import type { Charset, EvalPorts } from "../../../engine/coprocessor/expression/ports.ts";
 import { bytesOf } from "../../../engine/coprocessor/text/utf8.ts";
-import type { Zone } from "../../../engine/coprocessor/time/zone.ts";
+import type { Zone } from "../../../engine/coprocessor/evaluation/zone.ts";
 
 /** Has New York's daylight saving time of 2024, and none in other years. */
 export const SIMULATED_ZONE = "Simulated/Daylight";

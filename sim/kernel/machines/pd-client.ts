@@ -1,5 +1,5 @@
 /** The engine's `LeaderClient` over the simulated network, for one run of a store's process. */
-import { LeaderClient, type LeaderPorts } from "../../../engine/client/pd/leader-client.ts";
+import { LeaderClient, type LeaderPorts } from "../../../client/core/pd/leader-client.ts";
 import { schedule } from "../event-queue.ts";
 import type { Outcome, StoreMachine, World } from "../world.ts";
 import { ATTEMPT_US, beginCall } from "../transport.ts";

@@ -2,10 +2,10 @@
  * Runs coprocessor plugins on a simulated store. Virtual time passes only at storage operations.
  */
 import type { Ticket } from "../../../engine/base/ids.ts";
-import { DEFAULT_TIME_LIMIT_MS } from "../../../engine/plugin/limits.ts";
-import { pluginFailure, runPlugin, timeLimitExceeded } from "../../../engine/plugin/run.ts";
-import type { StoragePort } from "../../../engine/plugin/storage.ts";
-import type { LoadedPlugin } from "../../../engine/plugin/types.ts";
+import { DEFAULT_TIME_LIMIT_MS } from "../../../server/plugins/core/limits.ts";
+import { pluginFailure, runPlugin, timeLimitExceeded } from "../../../server/plugins/core/run.ts";
+import type { StoragePort } from "../../../server/plugins/core/storage.ts";
+import type { LoadedPlugin } from "../../../client/core/raw/plugin-types.ts";
 import type {
   RawCoprocessorRequest,
   RawCoprocessorResponse,

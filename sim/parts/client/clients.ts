@@ -4,14 +4,14 @@
  * Each run must give the expected result and leave the expected contents, unless it fails.
  */
 import { Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
-import { takeBackup } from "../../../engine/client/backup/backup.ts";
-import { BackupError, type Run } from "../../../engine/client/backup/ports.ts";
-import type { KeyValue } from "../../../engine/client/bytes.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
-import { RawClient } from "../../../engine/client/raw/raw-client.ts";
-import type { RetryOptions } from "../../../engine/client/txn/retries.ts";
-import { Ending } from "../../../engine/client/calls/signals.ts";
-import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import { takeBackup } from "../../../backup/core/backup.ts";
+import { BackupError, type Run } from "../../../backup/core/ports.ts";
+import type { KeyValue } from "../../../client/core/bytes.ts";
+import { ClientError } from "../../../client/core/errors.ts";
+import { RawClient } from "../../../client/core/raw/raw-client.ts";
+import type { RetryOptions } from "../../../client/core/txn/retries.ts";
+import { Ending } from "../../../client/core/calls/signals.ts";
+import type { TxnClient } from "../../../client/core/txn/txn-client.ts";
 import type { Caller, Operation } from "./injection.ts";
 import type { Story } from "../transactions/story.ts";
 import { Volume } from "../../workloads/backup/directory.ts";

@@ -2,9 +2,9 @@
  * A story of `client-errors`: one operation runs on healthy stores, and then again with errors in
  * place of some answers. It must succeed, or fail with the reason for such an error.
  */
-import type { ClientError } from "../../../engine/client/errors.ts";
-import type { CallOptions, Ports } from "../../../engine/client/ports.ts";
-import { Ending } from "../../../engine/client/calls/signals.ts";
+import type { ClientError } from "../../../client/core/errors.ts";
+import type { CallOptions, Ports } from "../../../client/core/ports.ts";
+import { Ending } from "../../../client/core/calls/signals.ts";
 import type { PdCall, TikvCall } from "../../../engine/protocol/services.ts";
 import { narrate } from "../../base/trace/trace.ts";
 import { unloggedFaults } from "../../checkers/client/ended-transactions.ts";

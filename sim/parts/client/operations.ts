@@ -1,11 +1,11 @@
 /** The part `client-errors`: each story draws one of these operations. */
 import { Key, keyFromBytes } from "../../../engine/base/bytes.ts";
-import { keysLeftOut } from "../../../engine/client/backup/coverage.ts";
-import { restoreBackup } from "../../../engine/client/backup/restore.ts";
-import { collect } from "../../../engine/client/gc/collector.ts";
-import type { RawClient } from "../../../engine/client/raw/raw-client.ts";
-import type { Transaction } from "../../../engine/client/txn/transaction.ts";
-import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import { keysLeftOut } from "../../../backup/core/coverage.ts";
+import { restoreBackup } from "../../../backup/core/restore.ts";
+import { collect } from "../../../client/core/gc/collector.ts";
+import type { RawClient } from "../../../client/core/raw/raw-client.ts";
+import type { Transaction } from "../../../client/core/txn/transaction.ts";
+import type { TxnClient } from "../../../client/core/txn/txn-client.ts";
 import { Mutation, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { libraryOf } from "../../workloads/library.ts";
 import { bytesOf } from "../../workloads/protocol/round.ts";

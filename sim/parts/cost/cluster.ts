@@ -1,11 +1,11 @@
 /** The cluster of the cost scenario, with its client and the storage of its backups. */
 import { assert } from "../../../engine/base/assert.ts";
-import type { Directory, Run } from "../../../engine/client/backup/ports.ts";
-import { Cluster } from "../../../engine/client/routing/cluster.ts";
-import type { Ports } from "../../../engine/client/ports.ts";
-import { RawClient } from "../../../engine/client/raw/raw-client.ts";
-import { Ending } from "../../../engine/client/calls/signals.ts";
-import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import type { Directory, Run } from "../../../backup/core/ports.ts";
+import { Cluster } from "../../../client/core/routing/cluster.ts";
+import type { Ports } from "../../../client/core/ports.ts";
+import { RawClient } from "../../../client/core/raw/raw-client.ts";
+import { Ending } from "../../../client/core/calls/signals.ts";
+import { TxnClient } from "../../../client/core/txn/txn-client.ts";
 import { DEFAULT_CONFIG } from "../../../engine/placement/config.ts";
 import { BACKUP_SOURCE } from "../../../engine/protocol/request-source.ts";
 import { ioOfAllCauses } from "../../../engine/storage/io-counts.ts";
@@ -16,7 +16,7 @@ import { AUDITOR } from "../../kernel/names.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
 import { asyncClient, storeAt } from "../../workloads/async-client.ts";
 import { crcDigest, Volume } from "../../workloads/backup/directory.ts";
-import { simulatedFeed } from "../../workloads/feed/stream.ts";
+import { simulatedFeed } from "../../workloads/feed-stream.ts";
 import { BACKUP_SIZES, DISK, scaledSettings, SCHEDULE } from "./scale.ts";
 import { Usage } from "./usage.ts";
 

@@ -1,9 +1,9 @@
 /** What the client and the operator do in each phase of the cost scenario. */
 import { Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
-import { takeBackup } from "../../../engine/client/backup/backup.ts";
-import { openChain } from "../../../engine/client/backup/chain.ts";
-import { restoreBackup } from "../../../engine/client/backup/restore.ts";
-import { collect, DEFAULT_PLAN } from "../../../engine/client/gc/collector.ts";
+import { takeBackup } from "../../../backup/core/backup.ts";
+import { openChain } from "../../../backup/core/chain.ts";
+import { restoreBackup } from "../../../backup/core/restore.ts";
+import { collect, DEFAULT_PLAN } from "../../../client/core/gc/collector.ts";
 import { isJoined, replicas } from "../../../engine/store/index.ts";
 import { below, type Random, shuffled } from "../../base/random.ts";
 import { orderLeader } from "../../cluster/admin.ts";

@@ -3,7 +3,7 @@
  * logs and regions, and all rates in bytes. So the numbers of tables and regions, and the durations
  * of jobs, are those of production. Rows, blocks, requests and timers keep their sizes.
  */
-import { DEFAULT_SIZES, type Sizes } from "../../../engine/client/backup/ports.ts";
+import { DEFAULT_SIZES, type Sizes } from "../../../backup/core/ports.ts";
 import { DEFAULT_BASE, defaultStoreSettings, splitLimit } from "../../../engine/store/defaults.ts";
 import { DEFAULT_STORE, type StoreSettings } from "../../../engine/store/defaults.ts";
 import { type DiskModel, HEALTHY_DISK } from "../../disk/model.ts";

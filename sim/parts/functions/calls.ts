@@ -1,6 +1,6 @@
 /** Evaluates a call that is written as text, in the notation of design note 024. */
-import { compileExpression } from "../../../engine/coprocessor/expression/compile.ts";
-import { evalContext, EvalFlag, SqlMode } from "../../../engine/coprocessor/expression/context.ts";
+import { compileExpression } from "../../../engine/coprocessor/compile/expressions.ts";
+import { evalContext, EvalFlag, SqlMode } from "../../../engine/coprocessor/evaluation/context.ts";
 import { bytesOf } from "../../../engine/coprocessor/text/utf8.ts";
 import { SqlError } from "../../../engine/coprocessor/types/errors.ts";
 import * as types from "../../../engine/coprocessor/types/field-type.ts";

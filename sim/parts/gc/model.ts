@@ -4,7 +4,7 @@
  */
 import { EMPTY_KEY, type Key } from "../../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../../engine/base/memcomparable.ts";
-import type { Clock, Transport } from "../../../engine/client/ports.ts";
+import type { Clock, Transport } from "../../../client/core/ports.ts";
 import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { Peer, Region, Store } from "../../../engine/protocol/gen/metapb.ts";
 import * as pdpb from "../../../engine/protocol/gen/pdpb.ts";

@@ -3,10 +3,10 @@
  * regions. Each step changes the faults, locks and barriers, and then starts or continues a round.
  */
 import { composeTimestamp } from "../../../engine/base/timestamp.ts";
-import { Cluster } from "../../../engine/client/routing/cluster.ts";
-import { collect, DEFAULT_PLAN, type GcProgress } from "../../../engine/client/gc/collector.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
-import type { Ports } from "../../../engine/client/ports.ts";
+import { Cluster } from "../../../client/core/routing/cluster.ts";
+import { collect, DEFAULT_PLAN, type GcProgress } from "../../../client/core/gc/collector.ts";
+import { ClientError } from "../../../client/core/errors.ts";
+import type { Ports } from "../../../client/core/ports.ts";
 import { below, between, pick, type Random } from "../../base/random.ts";
 import { runUntil } from "../../kernel/loop.ts";
 import type { World } from "../../kernel/world.ts";

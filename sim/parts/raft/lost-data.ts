@@ -10,7 +10,7 @@ import type { Replica } from "../../../engine/store/index.ts";
 import { below, pick, pickWeighted } from "../../base/random.ts";
 import { narrate } from "../../base/trace/trace.ts";
 import { countOutcome } from "../../checkers/history.ts";
-import { replicaIn } from "../../checkers/published/step.ts";
+import { replicaIn } from "../../checkers/published-step.ts";
 import type { Action } from "./faults.ts";
 import { issueTimestamp } from "./placement.ts";
 import { probeLeases, probeReads } from "./probes.ts";

@@ -15,8 +15,8 @@ import {
   type StoreStep,
 } from "../../../engine/store/index.ts";
 import { shuffled } from "../../base/random.ts";
-import { safeTsIn } from "../../checkers/published/resolved-ts.ts";
-import { isQuorum, replicaIn } from "../../checkers/published/step.ts";
+import { safeTsIn } from "../../checkers/published-resolved-ts.ts";
+import { isQuorum, replicaIn } from "../../checkers/published-step.ts";
 import { checkName } from "../../checkers/verdict.ts";
 import { readClock, trueDelay } from "../../clock/clock.ts";
 import { issueTimestamp } from "./placement.ts";

@@ -3,10 +3,10 @@
  * effect at most once and in order, all of them end, and they leave nothing behind.
  */
 import { type Key, keyAfter, keyFromBytes } from "../../../engine/base/bytes.ts";
-import { Ending } from "../../../engine/client/calls/signals.ts";
-import type { ClientError } from "../../../engine/client/errors.ts";
-import { RawClient } from "../../../engine/client/raw/raw-client.ts";
-import { Cluster } from "../../../engine/client/routing/cluster.ts";
+import { Ending } from "../../../client/core/calls/signals.ts";
+import type { ClientError } from "../../../client/core/errors.ts";
+import { RawClient } from "../../../client/core/raw/raw-client.ts";
+import { Cluster } from "../../../client/core/routing/cluster.ts";
 import { isOverloadReason } from "../../../engine/protocol/overload.ts";
 import { below, pick, type Random, sample } from "../../base/random.ts";
 import { checkName, passed, violated } from "../../checkers/verdict.ts";

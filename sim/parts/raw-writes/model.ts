@@ -2,8 +2,8 @@
  * PD and the leader of one raw region, which refuses, delays, loses or does not get some writes.
  */
 import { inRange, type Key, keyFromBytes } from "../../../engine/base/bytes.ts";
-import { bytesOf } from "../../../engine/client/bytes.ts";
-import type { Answer, Clock, Transport } from "../../../engine/client/ports.ts";
+import { bytesOf } from "../../../client/core/bytes.ts";
+import type { Answer, Clock, Transport } from "../../../client/core/ports.ts";
 import { Error as RegionError } from "../../../engine/protocol/gen/errorpb.ts";
 import type { Context } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { Peer, Region, Store } from "../../../engine/protocol/gen/metapb.ts";

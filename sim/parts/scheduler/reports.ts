@@ -4,7 +4,7 @@ import { runningOperator } from "../../../engine/placement/schedule/operators/co
 import * as pdpb from "../../../engine/protocol/gen/pdpb.ts";
 import { StoreEvidence } from "../../../engine/protocol/gen/recoverypb.ts";
 import { pick, type Random, sample } from "../../base/random.ts";
-import type { Problem } from "../../checkers/published/step.ts";
+import type { Problem } from "../../checkers/published-step.ts";
 import { Knowledge } from "./knowledge.ts";
 import type { Member } from "./member.ts";
 import type { Stores } from "./stores.ts";

@@ -6,7 +6,7 @@ import {
 } from "../../../engine/placement/schedule/operators/operator.ts";
 import { lastOperator } from "../../../engine/placement/schedule/operators/controller.ts";
 import { StoreState } from "../../../engine/protocol/gen/metapb.ts";
-import type { Problem } from "../../checkers/published/step.ts";
+import type { Problem } from "../../checkers/published-step.ts";
 import { Knowledge } from "./knowledge.ts";
 import type { Member } from "./member.ts";
 import type { ModelRegion, Stores } from "./stores.ts";

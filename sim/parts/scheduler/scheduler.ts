@@ -4,7 +4,7 @@ import { isServing, type PlacementConfig } from "../../../engine/placement/index
 import { seededDraws, seededLater } from "../../base/decisions/decisions.ts";
 import { below, pick, pickWeighted, type Random, sample } from "../../base/random.ts";
 import { LOAD_SPLITS } from "../../checkers/load-splits.ts";
-import { verify } from "../../checkers/published/step.ts";
+import { verify } from "../../checkers/published-step.ts";
 import { placementProblem } from "../../checkers/resources/placement-accounting.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import { later } from "../../cluster/later.ts";

@@ -7,7 +7,7 @@ import { isJoint, isLearner, isVoter } from "../../../engine/placement/catalog/p
 import { confVerOf, versionOf } from "../../../engine/placement/catalog/registry.ts";
 import { Peer, PeerRole, Region, Store } from "../../../engine/protocol/gen/metapb.ts";
 import * as pdpb from "../../../engine/protocol/gen/pdpb.ts";
-import { areMergeable } from "../../../engine/region/merge/state.ts";
+import { areMergeable } from "../../../engine/region/merge-state.ts";
 import { below, chance, pick, type QuickRandom, quickRandom } from "../../base/random.ts";
 import { partSetting } from "../part.ts";
 import type { Member } from "./member.ts";

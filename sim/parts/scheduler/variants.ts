@@ -5,7 +5,7 @@
 import type { Now } from "../../../engine/base/time.ts";
 import * as pd from "../../../engine/placement/index.ts";
 import type { Random } from "../../base/random.ts";
-import { type Problem, verify } from "../../checkers/published/step.ts";
+import { type Problem, verify } from "../../checkers/published-step.ts";
 import { placementProblem } from "../../checkers/resources/placement-accounting.ts";
 import { catalogProblem } from "../../checkers/variants/catalog.ts";
 import { variantsOf } from "../../checkers/variants/values.ts";

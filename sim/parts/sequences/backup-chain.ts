@@ -1,9 +1,9 @@
 /** Deletes, range deletions and GC come between incremental backups. The restore must be exact. */
 import { type Key, keyAfter, prefixEnd } from "../../../engine/base/bytes.ts";
-import { takeBackup } from "../../../engine/client/backup/backup.ts";
-import type { Directory } from "../../../engine/client/backup/ports.ts";
-import { restoreBackup } from "../../../engine/client/backup/restore.ts";
-import { RawClient } from "../../../engine/client/raw/raw-client.ts";
+import { takeBackup } from "../../../backup/core/backup.ts";
+import type { Directory } from "../../../backup/core/ports.ts";
+import { restoreBackup } from "../../../backup/core/restore.ts";
+import { RawClient } from "../../../client/core/raw/raw-client.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
 import { Volume } from "../../workloads/backup/directory.ts";
 import { markOf, simulatedRun } from "../../workloads/backup/host.ts";

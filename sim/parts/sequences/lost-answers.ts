@@ -2,8 +2,8 @@
  * A write whose answer is lost takes effect at most once, whatever happens before it is repeated.
  */
 import { Key, keyFromBytes } from "../../../engine/base/bytes.ts";
-import { collect } from "../../../engine/client/gc/collector.ts";
-import { RawClient } from "../../../engine/client/raw/raw-client.ts";
+import { collect } from "../../../client/core/gc/collector.ts";
+import { RawClient } from "../../../client/core/raw/raw-client.ts";
 import { encodeKey } from "../../../engine/mvcc/keys.ts";
 import { unloggedFaults } from "../../checkers/client/ended-transactions.ts";
 import { exemptHeartbeats } from "../../checkers/heartbeats.ts";

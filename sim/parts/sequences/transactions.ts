@@ -1,6 +1,6 @@
 /** Stories of many locks, many deletes, a large range deletion and a commit that falls back. */
 import { Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
-import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import type { TxnClient } from "../../../client/core/txn/txn-client.ts";
 import { Mutation, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { below } from "../../base/random.ts";
 import { commit, send, valuesOf } from "../../workloads/calls.ts";

@@ -1,8 +1,8 @@
 /** A user's transport to the node, and what each answer must be. */
-import { failed } from "../../../engine/client/transport/call-failures.ts";
-import { CommandStream } from "../../../engine/client/transport/command-stream.ts";
-import type { Answer, CallOptions } from "../../../engine/client/ports.ts";
-import { Ending } from "../../../engine/client/calls/signals.ts";
+import { failed } from "../../../client/core/transport/call-failures.ts";
+import { CommandStream } from "../../../client/core/transport/command-stream.ts";
+import type { Answer, CallOptions } from "../../../client/core/ports.ts";
+import { Ending } from "../../../client/core/calls/signals.ts";
 import { TIKV_SERVICE, type TikvCall, type TikvReply } from "../../../engine/protocol/services.ts";
 import { DEADLINE_EXCEEDED, DENIED, OK, type Status } from "../../../engine/protocol/status.ts";
 import type { StreamEvents } from "../../../engine/service/rpc.ts";

@@ -1,4 +1,4 @@
-/** The handlers of a node, chained as in `runtime/node/`, before a store that answers when told. */
+/** The handlers of a node, chained as in `server/node/`, before a store that answers when told. */
 import { authorize } from "../../../engine/access/authorize.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { Ticket } from "../../../engine/base/ids.ts";

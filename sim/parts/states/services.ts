@@ -7,7 +7,7 @@ import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { GCState } from "../../../engine/protocol/gen/pdpb.ts";
 import { streamChecker } from "../../checkers/feed-streams.ts";
 import { show } from "../../checkers/protocol/match.ts";
-import { publishedOf } from "../../checkers/published/state.ts";
+import { publishedOf } from "../../checkers/published-state.ts";
 import { allowedGc, noteSafePoint, noteTransactionSafePoint } from "../../checkers/safe-points.ts";
 import { archiveOf } from "../../checkers/version-archive.ts";
 import { type Client, FIRST_ATTEMPTS, runningClients, type Script } from "./clients.ts";

@@ -3,7 +3,7 @@ import { equalBytes, Key } from "../../../engine/base/bytes.ts";
 import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { between, pick, sample, shuffled } from "../../base/random.ts";
 import { show } from "../../checkers/protocol/match.ts";
-import { safeTsIn } from "../../checkers/published/resolved-ts.ts";
+import { safeTsIn } from "../../checkers/published-resolved-ts.ts";
 import { allowedGc } from "../../checkers/safe-points.ts";
 import { archiveOf } from "../../checkers/version-archive.ts";
 import type { Node } from "../raft/stores.ts";

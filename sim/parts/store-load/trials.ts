@@ -20,7 +20,7 @@ import { openTurn } from "../../../engine/store/working-copy.ts";
 import { storeMemtable } from "../../../engine/store/disk/io.ts";
 import { between, pick, type Random } from "../../base/random.ts";
 import { LOAD_SPLITS } from "../../checkers/load-splits.ts";
-import { verify } from "../../checkers/published/step.ts";
+import { verify } from "../../checkers/published-step.ts";
 import { copyOf } from "../../checkers/variants/refusals.ts";
 import { storeCall } from "../../workloads/protocol/store-round.ts";
 import type { Part, Step } from "../part.ts";

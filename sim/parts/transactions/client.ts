@@ -1,9 +1,9 @@
 /** A client of the library that stalls, dies, or loses, delays or repeats one call in `rarity`. */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
 import { physicalOf, Timestamp } from "../../../engine/base/timestamp.ts";
-import type { Transport } from "../../../engine/client/ports.ts";
-import { Ending } from "../../../engine/client/calls/signals.ts";
-import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import type { Transport } from "../../../client/core/ports.ts";
+import { Ending } from "../../../client/core/calls/signals.ts";
+import type { TxnClient } from "../../../client/core/txn/txn-client.ts";
 import {
   GetResponse,
   KeyError,

@@ -4,13 +4,13 @@
  */
 import { EMPTY_KEY, type Key } from "../../../engine/base/bytes.ts";
 import { buildTag, LATEST_LEVEL } from "../../../engine/base/features.ts";
-import type { Ports, Transport } from "../../../engine/client/ports.ts";
+import type { Ports, Transport } from "../../../client/core/ports.ts";
 import { isLeader } from "../../../engine/raft/query.ts";
 import { type Region, Store } from "../../../engine/protocol/gen/metapb.ts";
 import * as pdpb from "../../../engine/protocol/gen/pdpb.ts";
 import type { PdCall, PdReply } from "../../../engine/protocol/services.ts";
 import { below } from "../../base/random.ts";
-import { publishedOf } from "../../checkers/published/state.ts";
+import { publishedOf } from "../../checkers/published-state.ts";
 import { noteSafePoint, noteTransactionSafePoint } from "../../checkers/safe-points.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
 import { schedule } from "../../kernel/event-queue.ts";

@@ -5,11 +5,11 @@
 import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { EVERYWHERE } from "../../../engine/base/range.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
-import { clearLocks } from "../../../engine/client/locks/lock-scan.ts";
-import { collect } from "../../../engine/client/gc/collector.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
-import type { RetryOptions } from "../../../engine/client/txn/retries.ts";
-import type { Transaction } from "../../../engine/client/txn/transaction.ts";
+import { clearLocks } from "../../../client/core/locks/lock-scan.ts";
+import { collect } from "../../../client/core/gc/collector.ts";
+import { ClientError } from "../../../client/core/errors.ts";
+import type { RetryOptions } from "../../../client/core/txn/retries.ts";
+import type { Transaction } from "../../../client/core/txn/transaction.ts";
 import { Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { below, between, shuffled } from "../../base/random.ts";
 import { narrate } from "../../base/trace/trace.ts";

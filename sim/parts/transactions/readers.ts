@@ -10,7 +10,7 @@ import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { isLeader } from "../../../engine/raft/query.ts";
 import { containsKey, isInitialized } from "../../../engine/region/descriptor.ts";
 import { countOutcome } from "../../checkers/history.ts";
-import { safeTsIn } from "../../checkers/published/resolved-ts.ts";
+import { safeTsIn } from "../../checkers/published-resolved-ts.ts";
 import { serve } from "../../kernel/machines/machine.ts";
 import type { Outcome } from "../../kernel/world.ts";
 import { storeCall } from "../../workloads/protocol/store-round.ts";

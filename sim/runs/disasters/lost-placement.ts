@@ -24,7 +24,7 @@ import { below, between, chance, type Random } from "../../base/random.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
 import { leaderCatalog, type Script, waitForCluster, waitMs } from "./disaster.ts";
 import { groupChecker } from "../../checkers/group.ts";
-import { publishedOf } from "../../checkers/published/state.ts";
+import { publishedOf } from "../../checkers/published-state.ts";
 import { replicaChecker } from "../../checkers/replicas.ts";
 import { storeLimitDebts } from "../../checkers/scheduling.ts";
 import type { FeatureLevel } from "../../../engine/base/features.ts";

@@ -19,7 +19,7 @@ import { seededDraws, settle } from "../../base/decisions/decisions.ts";
 import { between, chance, pick, pickWeighted, type Random } from "../../base/random.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
 import { precondition } from "../../checkers/preconditions.ts";
-import { publishedOf } from "../../checkers/published/state.ts";
+import { publishedOf } from "../../checkers/published-state.ts";
 import { passed } from "../../checkers/verdict.ts";
 import { leaderOf } from "../../cluster/admin.ts";
 import { reached } from "../../cluster/coverage-points.ts";

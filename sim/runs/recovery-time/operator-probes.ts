@@ -1,6 +1,6 @@
 /** What `rutile ctl` asks the nodes before a change, as calls on the simulated network. */
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
-import type { Probes } from "../../../engine/client/redundancy.ts";
+import type { Probes } from "../../../client/core/redundancy.ts";
 import { rulesInForce } from "../../../engine/placement/admin/redundancy/rules.ts";
 import type { Findings, Layout } from "../../../engine/placement/admin/redundancy/types.ts";
 import { findPeer } from "../../../engine/placement/catalog/peers.ts";

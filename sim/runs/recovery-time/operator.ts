@@ -3,7 +3,7 @@
  * may have failed. Whatever took writes before a change must take them after it.
  */
 import { inRange, type Key } from "../../../engine/base/bytes.ts";
-import { gatherEvidence } from "../../../engine/client/redundancy.ts";
+import { gatherEvidence } from "../../../client/core/redundancy.ts";
 import { checkRedundancy } from "../../../engine/placement/admin/redundancy/check.ts";
 import { rulesInForce } from "../../../engine/placement/admin/redundancy/rules.ts";
 import type { Change, Layout } from "../../../engine/placement/admin/redundancy/types.ts";

@@ -4,16 +4,16 @@
  */
 import { Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
 import { composeTimestamp, physicalOf } from "../../../engine/base/timestamp.ts";
-import { takeBackup } from "../../../engine/client/backup/backup.ts";
-import { type Chain, openChain } from "../../../engine/client/backup/chain.ts";
-import { DATA_FILE } from "../../../engine/client/backup/data-file.ts";
-import { keysLeftOut } from "../../../engine/client/backup/coverage.ts";
-import { MANIFEST, PLAN } from "../../../engine/client/backup/manifest.ts";
-import { timestampAbove } from "../../../engine/client/backup/pd-calls.ts";
-import { BackupError, type Directory, type Run } from "../../../engine/client/backup/ports.ts";
-import { restoreBackup } from "../../../engine/client/backup/restore.ts";
-import type { Ports } from "../../../engine/client/ports.ts";
-import { RawClient } from "../../../engine/client/raw/raw-client.ts";
+import { takeBackup } from "../../../backup/core/backup.ts";
+import { type Chain, openChain } from "../../../backup/core/chain.ts";
+import { DATA_FILE } from "../../../backup/core/data-file.ts";
+import { keysLeftOut } from "../../../backup/core/coverage.ts";
+import { MANIFEST, PLAN } from "../../../backup/core/manifest.ts";
+import { timestampAbove } from "../../../backup/core/pd-calls.ts";
+import { BackupError, type Directory, type Run } from "../../../backup/core/ports.ts";
+import { restoreBackup } from "../../../backup/core/restore.ts";
+import type { Ports } from "../../../client/core/ports.ts";
+import { RawClient } from "../../../client/core/raw/raw-client.ts";
 import { pickNamed } from "../../base/decisions/choices.ts";
 import { below, pick, type Random } from "../../base/random.ts";
 import { RESTORED_PREFIX } from "../../checkers/backups.ts";

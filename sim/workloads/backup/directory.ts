@@ -1,9 +1,9 @@
 /** Backup directories in memory, whose writes take time and can fail. */
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
-import { entriesIn } from "../../../engine/client/backup/chain-files.ts";
-import type { Entries } from "../../../engine/client/backup/entries.ts";
-import type { Chain, Stored } from "../../../engine/client/backup/chain.ts";
+import { entriesIn } from "../../../backup/core/chain-files.ts";
+import type { Entries } from "../../../backup/core/entries.ts";
+import type { Chain, Stored } from "../../../backup/core/chain.ts";
 import { writeU32 } from "../../../engine/base/big-endian.ts";
 import { crc32 } from "../../../engine/base/checksum.ts";
 import {
@@ -11,7 +11,7 @@ import {
   type Digest,
   DIGEST_BYTES,
   type Directory,
-} from "../../../engine/client/backup/ports.ts";
+} from "../../../backup/core/ports.ts";
 import { joined } from "../../../engine/storage/backup-file/format.ts";
 import { ensure } from "../../base/collections.ts";
 import { unlessExpired } from "../../checkers/expiry.ts";

@@ -3,10 +3,10 @@
  * (`store-files.ts`), the admission runs in the command's transport. Files wait for each other,
  * and are refused while the storage hangs.
  */
-import { FileAdmission, fileOf, type HeldFile } from "../../../engine/br/file-admission.ts";
-import { Slots } from "../../../engine/br/limiters.ts";
-import type { Ports } from "../../../engine/client/ports.ts";
-import { Ending } from "../../../engine/client/calls/signals.ts";
+import { FileAdmission, fileOf, type HeldFile } from "../../../backup/core/br/file-admission.ts";
+import { Slots } from "../../../backup/core/br/limiters.ts";
+import type { Ports } from "../../../client/core/ports.ts";
+import { Ending } from "../../../client/core/calls/signals.ts";
 import { regionErrorReply } from "../../../engine/region/errors.ts";
 import { seededDraws, settle } from "../../base/decisions/decisions.ts";
 import { pick } from "../../base/random.ts";

@@ -1,14 +1,9 @@
 /** Runs a backup or restore in the simulator, with small files and sometimes an interruption. */
-import {
-  BackupError,
-  DEFAULT_SIZES,
-  type Run,
-  type Sizes,
-} from "../../../engine/client/backup/ports.ts";
-import { Cluster } from "../../../engine/client/routing/cluster.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
-import type { Ports } from "../../../engine/client/ports.ts";
-import { Ending } from "../../../engine/client/calls/signals.ts";
+import { BackupError, DEFAULT_SIZES, type Run, type Sizes } from "../../../backup/core/ports.ts";
+import { Cluster } from "../../../client/core/routing/cluster.ts";
+import { ClientError } from "../../../client/core/errors.ts";
+import type { Ports } from "../../../client/core/ports.ts";
+import { Ending } from "../../../client/core/calls/signals.ts";
 import { BACKUP_SOURCE } from "../../../engine/protocol/request-source.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import { type PerRun, perRun } from "../../kernel/run-state.ts";

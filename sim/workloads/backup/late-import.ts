@@ -1,10 +1,10 @@
 /** A backup into whose snapshot a key is imported, after the stores have made its first file. */
 import { Key, keyToBytes, prefixEnd } from "../../../engine/base/bytes.ts";
-import { takeBackup } from "../../../engine/client/backup/backup.ts";
-import type { Stored } from "../../../engine/client/backup/chain.ts";
-import { ClusterData } from "../../../engine/client/backup/cluster-data.ts";
-import { DATA_FILE } from "../../../engine/client/backup/data-file.ts";
-import { BackupError, type Directory, type Run } from "../../../engine/client/backup/ports.ts";
+import { takeBackup } from "../../../backup/core/backup.ts";
+import type { Stored } from "../../../backup/core/chain.ts";
+import { ClusterData } from "../../../backup/core/cluster-data.ts";
+import { DATA_FILE } from "../../../backup/core/data-file.ts";
+import { BackupError, type Directory, type Run } from "../../../backup/core/ports.ts";
 import { RESTORED_PREFIX } from "../../checkers/backups.ts";
 import { valuesIn } from "./directory.ts";
 

@@ -5,14 +5,14 @@
  */
 import { Key, prefixEnd } from "../../../engine/base/bytes.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
-import { type Chain, openChain } from "../../../engine/client/backup/chain.ts";
-import { followBackup } from "../../../engine/client/backup/follow.ts";
-import { MANIFEST } from "../../../engine/client/backup/manifest.ts";
-import { chainAt, checkLog, logExtent } from "../../../engine/client/backup/point-in-time.ts";
-import type { Run } from "../../../engine/client/backup/ports.ts";
-import { restoreBackup } from "../../../engine/client/backup/restore.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
-import type { Ports } from "../../../engine/client/ports.ts";
+import { type Chain, openChain } from "../../../backup/core/chain.ts";
+import { followBackup } from "../../../backup/core/follow.ts";
+import { MANIFEST } from "../../../backup/core/manifest.ts";
+import { chainAt, checkLog, logExtent } from "../../../backup/core/point-in-time.ts";
+import type { Run } from "../../../backup/core/ports.ts";
+import { restoreBackup } from "../../../backup/core/restore.ts";
+import { ClientError } from "../../../client/core/errors.ts";
+import type { Ports } from "../../../client/core/ports.ts";
 import { below, between, pick, type Random } from "../../base/random.ts";
 import { transactionAuthors } from "../../checkers/authors.ts";
 import { RESTORED_PREFIX } from "../../checkers/backups.ts";

@@ -1,9 +1,9 @@
 /** What the clients that back up and restore have in common. */
 import { Key } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
-import { Cluster } from "../../../engine/client/routing/cluster.ts";
-import type { Ports } from "../../../engine/client/ports.ts";
-import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import { Cluster } from "../../../client/core/routing/cluster.ts";
+import type { Ports } from "../../../client/core/ports.ts";
+import type { TxnClient } from "../../../client/core/txn/txn-client.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import type { Random } from "../../base/random.ts";
 import { copyOf, recordCopy } from "../../checkers/backups.ts";

@@ -1,19 +1,15 @@
 /** Files as a copy of the cluster could have left them, after their histories have diverged. */
 import { Key, keyToBytes } from "../../../engine/base/bytes.ts";
-import { type Chain, openBackup } from "../../../engine/client/backup/chain.ts";
-import {
-  DATA_FILE,
-  dataFileName,
-  DataFileWriter,
-} from "../../../engine/client/backup/data-file.ts";
-import { encodeManifest, MANIFEST } from "../../../engine/client/backup/manifest.ts";
+import { type Chain, openBackup } from "../../../backup/core/chain.ts";
+import { DATA_FILE, dataFileName, DataFileWriter } from "../../../backup/core/data-file.ts";
+import { encodeManifest, MANIFEST } from "../../../backup/core/manifest.ts";
 import {
   lastSegment,
   readSegment,
   timestampKey,
   writeSegment,
-} from "../../../engine/client/backup/log-segment.ts";
-import type { Digest } from "../../../engine/client/backup/ports.ts";
+} from "../../../backup/core/log-segment.ts";
+import type { Digest } from "../../../backup/core/ports.ts";
 import { DataFileCursor, hasValidDigest } from "../../../engine/storage/backup-file/reader.ts";
 import { crcDigest, Volume } from "./directory.ts";
 

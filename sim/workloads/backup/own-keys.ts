@@ -1,9 +1,9 @@
 /** Keys that one client changes by commits, imports and range deletions, one after another. */
 import { Key, keyAfter, keyToBytes } from "../../../engine/base/bytes.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
-import { Cluster } from "../../../engine/client/routing/cluster.ts";
-import type { Ports, Signal } from "../../../engine/client/ports.ts";
-import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import { Cluster } from "../../../client/core/routing/cluster.ts";
+import type { Ports, Signal } from "../../../client/core/ports.ts";
+import type { TxnClient } from "../../../client/core/txn/txn-client.ts";
 import { Mutation } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { pick, type Random } from "../../base/random.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";

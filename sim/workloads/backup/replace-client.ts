@@ -3,10 +3,10 @@
  * interrupted restore. `checkers/backups.ts` compares the result with the time of the backup.
  */
 import { EMPTY_KEY, Key, prefixEnd } from "../../../engine/base/bytes.ts";
-import { takeBackup } from "../../../engine/client/backup/backup.ts";
-import type { Chain } from "../../../engine/client/backup/chain.ts";
-import { restoreBackup } from "../../../engine/client/backup/restore.ts";
-import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import { takeBackup } from "../../../backup/core/backup.ts";
+import type { Chain } from "../../../backup/core/chain.ts";
+import { restoreBackup } from "../../../backup/core/restore.ts";
+import type { TxnClient } from "../../../client/core/txn/txn-client.ts";
 import { below, type Random } from "../../base/random.ts";
 import { RESTORED_PREFIX } from "../../checkers/backups.ts";
 import { asynchronous } from "../async-client.ts";

@@ -4,12 +4,12 @@
  * may fail, be late or lose its reply. Reads and writes hang during the fault `hung_storage`.
  */
 import { EMPTY_BYTES, Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
-import { DataFileSaver } from "../../../engine/br/data-files.ts";
-import { BrError } from "../../../engine/br/ports.ts";
-import { DataFileLoader } from "../../../engine/br/stored-files.ts";
-import type { Directory } from "../../../engine/client/backup/ports.ts";
-import type { StoreLocation } from "../../../engine/client/backup/store-files.ts";
-import type { Ports } from "../../../engine/client/ports.ts";
+import { DataFileSaver } from "../../../backup/core/br/data-files.ts";
+import { BrError } from "../../../backup/core/br/ports.ts";
+import { DataFileLoader } from "../../../backup/core/br/stored-files.ts";
+import type { Directory } from "../../../backup/core/ports.ts";
+import type { StoreLocation } from "../../../backup/core/store-files.ts";
+import type { Ports } from "../../../client/core/ports.ts";
 import { StorageBackend } from "../../../engine/protocol/gen/brpb.ts";
 import { BackupLocation } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";

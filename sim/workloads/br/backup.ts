@@ -2,11 +2,11 @@
 import type { Key } from "../../../engine/base/bytes.ts";
 import { isEmptyRange } from "../../../engine/base/range.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
-import { BrError } from "../../../engine/br/ports.ts";
-import { versionsOf } from "../../../engine/br/records.ts";
-import { sourceOf, SstReader } from "../../../engine/br/sst/reader.ts";
-import type { Cluster } from "../../../engine/client/routing/cluster.ts";
-import { LockResolver } from "../../../engine/client/locks/resolver.ts";
+import { BrError } from "../../../backup/core/br/ports.ts";
+import { versionsOf } from "../../../backup/core/br/records.ts";
+import { sourceOf, SstReader } from "../../../backup/core/br/sst/reader.ts";
+import type { Cluster } from "../../../client/core/routing/cluster.ts";
+import { LockResolver } from "../../../client/core/locks/resolver.ts";
 import type { BackupRequest, BackupResponse, File } from "../../../engine/protocol/gen/brpb.ts";
 import { DownloadRequest, Pair_OP } from "../../../engine/protocol/gen/import_sstpb.ts";
 import { Context, type KeyRange, type LockInfo } from "../../../engine/protocol/gen/kvrpcpb.ts";

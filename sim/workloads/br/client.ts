@@ -4,10 +4,10 @@
  * archive.
  */
 import { concatBytes, Key, prefixEnd } from "../../../engine/base/bytes.ts";
-import { IV_BYTES } from "../../../engine/br/cipher.ts";
-import { BrError, DEFAULT_BR } from "../../../engine/br/ports.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
-import type { Ports } from "../../../engine/client/ports.ts";
+import { IV_BYTES } from "../../../backup/core/br/cipher.ts";
+import { BrError, DEFAULT_BR } from "../../../backup/core/br/ports.ts";
+import { ClientError } from "../../../client/core/errors.ts";
+import type { Ports } from "../../../client/core/ports.ts";
 import {
   BackupMeta,
   BackupRequest,

@@ -1,7 +1,7 @@
 /** The restore of one range as BR drives it: region by region, download and ingest. */
 import { EMPTY_KEY, Key } from "../../../engine/base/bytes.ts";
-import { userRangeOf } from "../../../engine/br/keys.ts";
-import type { Cluster } from "../../../engine/client/routing/cluster.ts";
+import { userRangeOf } from "../../../backup/core/br/keys.ts";
+import type { Cluster } from "../../../client/core/routing/cluster.ts";
 import { encodeKey } from "../../../engine/mvcc/keys.ts";
 import type { CipherInfo, File, StorageBackend } from "../../../engine/protocol/gen/brpb.ts";
 import {

@@ -2,13 +2,18 @@
  * The services for BR of each simulated store. They reach their store over the network instead of
  * within its process, which adds failures and hides none. They are lost when it restarts.
  */
-import { BackupService } from "../../../engine/br/backup.ts";
-import { type BrConfig, BrError, type BrPorts, type LocalStore } from "../../../engine/br/ports.ts";
-import { META_NAME } from "../../../engine/br/preflight.ts";
-import { Slots } from "../../../engine/br/limiters.ts";
-import { RestoreService } from "../../../engine/br/restore.ts";
-import type { Ports, Signal } from "../../../engine/client/ports.ts";
-import { Ending } from "../../../engine/client/calls/signals.ts";
+import { BackupService } from "../../../backup/core/br/backup.ts";
+import {
+  type BrConfig,
+  BrError,
+  type BrPorts,
+  type LocalStore,
+} from "../../../backup/core/br/ports.ts";
+import { META_NAME } from "../../../backup/core/br/preflight.ts";
+import { Slots } from "../../../backup/core/br/limiters.ts";
+import { RestoreService } from "../../../backup/core/br/restore.ts";
+import type { Ports, Signal } from "../../../client/core/ports.ts";
+import { Ending } from "../../../client/core/calls/signals.ts";
 import type { ImportCall, ImportReply } from "../../../engine/protocol/services.ts";
 import { FAILED_PRECONDITION, UNAVAILABLE } from "../../../engine/protocol/status.ts";
 import { endStream, readStream, sendStream } from "../../../engine/protocol/stream.ts";

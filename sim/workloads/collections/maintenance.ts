@@ -1,8 +1,8 @@
 /** Builds, drops, checks and wipes of the workload `collections`. */
 import { keyToBytes, type Key } from "../../../engine/base/bytes.ts";
-import { checkIndex } from "../../../engine/client/collections/survey.ts";
-import { dropIndex } from "../../../engine/client/collections/drop.ts";
-import { buildIndex } from "../../../engine/client/collections/maintenance.ts";
+import { checkIndex } from "../../../client/core/collections/survey.ts";
+import { dropIndex } from "../../../client/core/collections/drop.ts";
+import { buildIndex } from "../../../client/core/collections/maintenance.ts";
 import { pickNamed } from "../../base/decisions/choices.ts";
 import { LEASE } from "../../checkers/collections/calls.ts";
 import { type IndexName, packed } from "../../checkers/collections/model.ts";

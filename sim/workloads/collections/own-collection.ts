@@ -1,10 +1,10 @@
 /** A collection that one operation has for itself, so that it knows every answer in advance. */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
-import { checkIndex } from "../../../engine/client/collections/survey.ts";
-import { getByIndex, scanIndex } from "../../../engine/client/collections/index-reads.ts";
-import type { Layout } from "../../../engine/client/collections/layout.ts";
-import { buildIndex } from "../../../engine/client/collections/maintenance.ts";
-import { deleteRecord, putRecord } from "../../../engine/client/collections/records.ts";
+import { checkIndex } from "../../../client/core/collections/survey.ts";
+import { getByIndex, scanIndex } from "../../../client/core/collections/index-reads.ts";
+import type { Layout } from "../../../client/core/collections/layout.ts";
+import { buildIndex } from "../../../client/core/collections/maintenance.ts";
+import { deleteRecord, putRecord } from "../../../client/core/collections/records.ts";
 import {
   entryPrefix,
   type IndexName,

@@ -1,16 +1,16 @@
 /** The reads of the workload `collections`: by key and by index, as rows and as counts. */
 import { type Key, keyFromBytes } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
-import { countEntries, countRecords } from "../../../engine/client/collections/counts.ts";
-import { rangeAfter } from "../../../engine/client/collections/batches.ts";
+import { countEntries, countRecords } from "../../../client/core/collections/counts.ts";
+import { rangeAfter } from "../../../client/core/collections/batches.ts";
 import {
   getByIndex,
   pageOfIndex,
   scanIndex,
-} from "../../../engine/client/collections/index-reads.ts";
-import { readRecord } from "../../../engine/client/collections/records.ts";
-import type { Snapshot } from "../../../engine/client/reads/snapshot.ts";
-import type { Transaction } from "../../../engine/client/txn/transaction.ts";
+} from "../../../client/core/collections/index-reads.ts";
+import { readRecord } from "../../../client/core/collections/records.ts";
+import type { Snapshot } from "../../../client/core/reads/snapshot.ts";
+import type { Transaction } from "../../../client/core/txn/transaction.ts";
 import { below, between, pick, type Random } from "../../base/random.ts";
 import { type Answer, type Query, rowText } from "../../checkers/collections/calls.ts";
 import {

@@ -1,8 +1,8 @@
 /** The declarations under which the clients of the workload `collections` use the same keys. */
 import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
-import { Layout } from "../../../engine/client/collections/layout.ts";
-import type { RecordCodec } from "../../../engine/client/collections/schema.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
+import { Layout } from "../../../client/core/collections/layout.ts";
+import type { RecordCodec } from "../../../client/core/collections/schema.ts";
+import { ClientError } from "../../../client/core/errors.ts";
 import {
   INDEXES,
   type IndexName,

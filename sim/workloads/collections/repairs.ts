@@ -4,10 +4,10 @@
  * cannot answer, until a build.
  */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
-import { clearRecords } from "../../../engine/client/collections/clear.ts";
-import { dropIndex } from "../../../engine/client/collections/drop.ts";
-import { whileMarked } from "../../../engine/client/collections/marks.ts";
-import { putRecord } from "../../../engine/client/collections/records.ts";
+import { clearRecords } from "../../../client/core/collections/clear.ts";
+import { dropIndex } from "../../../client/core/collections/drop.ts";
+import { whileMarked } from "../../../client/core/collections/marks.ts";
+import { putRecord } from "../../../client/core/collections/records.ts";
 import { below, pick } from "../../base/random.ts";
 import { definitionKey, packed, recordKey } from "../../checkers/collections/model.ts";
 import { failureOf, TIMEOUT } from "../library.ts";

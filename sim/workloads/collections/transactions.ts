@@ -1,14 +1,10 @@
 /** The transactions of the workload `collections`, in every way of committing and isolating. */
 import { keyFromBytes } from "../../../engine/base/bytes.ts";
-import { clearRecords } from "../../../engine/client/collections/clear.ts";
-import {
-  deleteRecord,
-  insertRecord,
-  putRecord,
-} from "../../../engine/client/collections/records.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
-import type { Transaction } from "../../../engine/client/txn/transaction.ts";
-import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import { clearRecords } from "../../../client/core/collections/clear.ts";
+import { deleteRecord, insertRecord, putRecord } from "../../../client/core/collections/records.ts";
+import { ClientError } from "../../../client/core/errors.ts";
+import type { Transaction } from "../../../client/core/txn/transaction.ts";
+import type { TxnClient } from "../../../client/core/txn/txn-client.ts";
 import { pickNamed } from "../../base/decisions/choices.ts";
 import { below, between, pick } from "../../base/random.ts";
 import type { Answer, Observation, Writes } from "../../checkers/collections/calls.ts";

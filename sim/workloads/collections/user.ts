@@ -1,6 +1,6 @@
 /** What one operation of the workload `collections` works with, and the values that it draws. */
-import type { Layout } from "../../../engine/client/collections/layout.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
+import type { Layout } from "../../../client/core/collections/layout.ts";
+import { ClientError } from "../../../client/core/errors.ts";
 import { below, pick, type Random } from "../../base/random.ts";
 import type { Observation } from "../../checkers/collections/calls.ts";
 import { collectionCalls } from "../../checkers/collections/laws.ts";

@@ -5,8 +5,8 @@ import {
   recognizeClient,
   type Traits,
 } from "../../../engine/protocol/clients.ts";
-import type { Cluster } from "../../../engine/client/routing/cluster.ts";
-import type { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import type { Cluster } from "../../../client/core/routing/cluster.ts";
+import type { TxnClient } from "../../../client/core/txn/txn-client.ts";
 import { type CheckName, checkName } from "../../checkers/verdict.ts";
 import type { Caller } from "../calls.ts";
 

@@ -4,8 +4,8 @@
  */
 import { Timestamp, ZERO_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import { type Key, keyAfter } from "../../../engine/base/bytes.ts";
-import { UndeterminedCommit } from "../../../engine/client/commit/outcome.ts";
-import { LockResolver } from "../../../engine/client/locks/resolver.ts";
+import { UndeterminedCommit } from "../../../client/core/commit/outcome.ts";
+import { LockResolver } from "../../../client/core/locks/resolver.ts";
 import type { LockInfo } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { chance, pick, type Random } from "../../base/random.ts";
 import { backoffOf, expect, send } from "../calls.ts";

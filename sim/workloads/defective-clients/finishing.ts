@@ -1,7 +1,7 @@
 /** Stories in which a store finishes an asynchronous commit, because its clients do not. */
 import { keyAfter, keyToBytes } from "../../../engine/base/bytes.ts";
 import { physicalOf, Timestamp } from "../../../engine/base/timestamp.ts";
-import { CommitFinisher } from "../../../engine/client/locks/commit-finisher.ts";
+import { CommitFinisher } from "../../../client/core/locks/commit-finisher.ts";
 import { ABANDONED_MS } from "../../../engine/store/resolved-ts/rounds.ts";
 import { chance, pick, type Random } from "../../base/random.ts";
 import { EFFECT_STARTING } from "../../kernel/events.ts";

@@ -4,8 +4,8 @@
  */
 import { EMPTY_KEY, type Key, keyAfter, keyToBytes } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
-import { Cluster, REPEATABLE, type ResponseOf } from "../../../engine/client/routing/cluster.ts";
+import { ClientError } from "../../../client/core/errors.ts";
+import { Cluster, REPEATABLE, type ResponseOf } from "../../../client/core/routing/cluster.ts";
 import type { Traits } from "../../../engine/protocol/clients.ts";
 import { type Context, KvPair } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";

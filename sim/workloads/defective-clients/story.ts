@@ -2,7 +2,7 @@
  * The transaction of a story. Its keys are new, and `first` and `last` lie in different regions.
  */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
+import { ClientError } from "../../../client/core/errors.ts";
 import type { Traits } from "../../../engine/protocol/clients.ts";
 import {
   type CheckTxnStatusRequest,

@@ -3,8 +3,8 @@
  * transactions, as `ROLES` says. They need the request path, which guards the scans.
  */
 import type { KeyMode } from "../../../engine/base/keyspace.ts";
-import { Cluster } from "../../../engine/client/routing/cluster.ts";
-import type { Ports } from "../../../engine/client/ports.ts";
+import { Cluster } from "../../../client/core/routing/cluster.ts";
+import type { Ports } from "../../../client/core/ports.ts";
 import type { Traits } from "../../../engine/protocol/clients.ts";
 import { chance, pick, pickWeighted, type Random } from "../../base/random.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";

@@ -3,7 +3,7 @@ import { authorize } from "../../../engine/access/authorize.ts";
 import { rightsOf } from "../../../engine/access/rights.ts";
 import { refusalReply, statusOf } from "../../../engine/access/verdict.ts";
 import { Key } from "../../../engine/base/bytes.ts";
-import type { CallFailure, FeedStream, Transport } from "../../../engine/client/ports.ts";
+import type { CallFailure, FeedStream, Transport } from "../../../client/core/ports.ts";
 import { AccessPolicy, Grant, Role, User } from "../../../engine/protocol/gen/accesspb.ts";
 import { CHANGE_DATA_SERVICE, PD_METHODS } from "../../../engine/protocol/services.ts";
 import { TIKV_SERVICE } from "../../../engine/protocol/services.ts";

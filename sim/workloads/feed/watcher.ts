@@ -5,8 +5,8 @@
  */
 import { Key, keyToBytes, prefixEnd } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
-import type { ClientError } from "../../../engine/client/errors.ts";
-import { Ending } from "../../../engine/client/calls/signals.ts";
+import type { ClientError } from "../../../client/core/errors.ts";
+import { Ending } from "../../../client/core/calls/signals.ts";
 import { DENIED } from "../../../engine/protocol/status.ts";
 import { CheckedWatch, feedViolated, oracleSamples } from "../../checkers/feed.ts";
 import { archiveOf } from "../../checkers/version-archive.ts";

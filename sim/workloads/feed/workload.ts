@@ -1,8 +1,8 @@
 /** The change feed's workload: its clients, and what must hold once the faults have ended. */
-import { BUFFER_BYTES } from "../../../engine/client/feed/backlog-budget.ts";
-import { Watches } from "../../../engine/client/feed/watch.ts";
-import type { Ports } from "../../../engine/client/ports.ts";
-import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
+import { BUFFER_BYTES } from "../../../client/core/feed/backlog-budget.ts";
+import { Watches } from "../../../client/core/feed/watch.ts";
+import type { Ports } from "../../../client/core/ports.ts";
+import { TxnClient } from "../../../client/core/txn/txn-client.ts";
 import { feedViolated } from "../../checkers/feed.ts";
 import { seededDraws, settle } from "../../base/decisions/decisions.ts";
 import { withPdListener } from "../../checkers/safe-points.ts";

@@ -3,7 +3,7 @@
  * the commits of its two keys. `checkers/unresolved-locks.ts` judges the safe points.
  */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
-import type { Cluster } from "../../../engine/client/routing/cluster.ts";
+import type { Cluster } from "../../../client/core/routing/cluster.ts";
 import { Mutation, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { pick } from "../../base/random.ts";
 import { asynchronous } from "../async-client.ts";

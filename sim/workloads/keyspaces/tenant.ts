@@ -1,14 +1,14 @@
 /** The operations of the only client of a keyspace. Each may reject with a `ClientError`. */
 import { inRange, Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
-import { Backoff } from "../../../engine/client/calls/backoff.ts";
-import type { KeyValue } from "../../../engine/client/bytes.ts";
-import { Cluster } from "../../../engine/client/routing/cluster.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
-import type { Ports } from "../../../engine/client/ports.ts";
-import { RawClient } from "../../../engine/client/raw/raw-client.ts";
-import { TxnClient } from "../../../engine/client/txn/txn-client.ts";
-import type { PluginCall } from "../../../engine/plugin/types.ts";
+import { Backoff } from "../../../client/core/calls/backoff.ts";
+import type { KeyValue } from "../../../client/core/bytes.ts";
+import { Cluster } from "../../../client/core/routing/cluster.ts";
+import { ClientError } from "../../../client/core/errors.ts";
+import type { Ports } from "../../../client/core/ports.ts";
+import { RawClient } from "../../../client/core/raw/raw-client.ts";
+import { TxnClient } from "../../../client/core/txn/txn-client.ts";
+import type { PluginCall } from "../../../client/core/raw/plugin-types.ts";
 import { GetGCStateRequest } from "../../../engine/protocol/gen/pdpb.ts";
 import { chance, pick, type Random } from "../../base/random.ts";
 import { type KeyspaceChecker, VERSIONED_KEYS } from "../../checkers/keyspaces.ts";

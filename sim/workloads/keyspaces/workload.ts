@@ -1,9 +1,9 @@
 /** One client in each of four keyspaces of a cluster with API version 2. */
 import type { Key } from "../../../engine/base/bytes.ts";
 import { DEFAULT_KEYSPACE } from "../../../engine/base/keyspace.ts";
-import type { Cluster } from "../../../engine/client/routing/cluster.ts";
+import type { Cluster } from "../../../client/core/routing/cluster.ts";
 import { readClock } from "../../clock/clock.ts";
-import { collect, type CollectionPlan } from "../../../engine/client/gc/collector.ts";
+import { collect, type CollectionPlan } from "../../../client/core/gc/collector.ts";
 import {
   collectorScopes,
   regions,

@@ -3,8 +3,8 @@
  * attempt.
  */
 import type { KeyRange } from "../../../engine/base/range.ts";
-import { Cluster } from "../../../engine/client/routing/cluster.ts";
-import type { Answer, Ports, Transport } from "../../../engine/client/ports.ts";
+import { Cluster } from "../../../client/core/routing/cluster.ts";
+import type { Answer, Ports, Transport } from "../../../client/core/ports.ts";
 import type { GetResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { UNAVAILABLE } from "../../../engine/protocol/status.ts";

@@ -1,10 +1,10 @@
 /** Backs up and restores raw keys, some with a TTL. The copies expire when the originals do. */
 import { Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
-import { takeBackup } from "../../../engine/client/backup/backup.ts";
-import { BackupError, type Run } from "../../../engine/client/backup/ports.ts";
-import { restoreBackup } from "../../../engine/client/backup/restore.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
-import { RawClient } from "../../../engine/client/raw/raw-client.ts";
+import { takeBackup } from "../../../backup/core/backup.ts";
+import { BackupError, type Run } from "../../../backup/core/ports.ts";
+import { restoreBackup } from "../../../backup/core/restore.ts";
+import { ClientError } from "../../../client/core/errors.ts";
+import { RawClient } from "../../../client/core/raw/raw-client.ts";
 import { Volume } from "../backup/directory.ts";
 import { simulatedRun } from "../backup/host.ts";
 import type { StoreRound } from "./store-round.ts";

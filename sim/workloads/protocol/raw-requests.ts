@@ -1,7 +1,7 @@
 /** Concurrent raw requests with every option. Writes are repeated after a lost reply, and late. */
 import { EMPTY_BYTES, EMPTY_KEY, Key, keyAfter } from "../../../engine/base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../../engine/base/range.ts";
-import { REPEATABLE } from "../../../engine/client/routing/cluster.ts";
+import { REPEATABLE } from "../../../client/core/routing/cluster.ts";
 import { KvPair } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { rawModel } from "../../checkers/protocol/raw-model.ts";
 import { linearize } from "../../checkers/protocol/search.ts";

@@ -1,7 +1,7 @@
 /** A round is a short history that is checked on its own. This is what all kinds of round share. */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
-import { Backoff } from "../../../engine/client/calls/backoff.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
+import { Backoff } from "../../../client/core/calls/backoff.ts";
+import { ClientError } from "../../../client/core/errors.ts";
 import { matches, show } from "../../checkers/protocol/match.ts";
 import { type Attempt, mismatch, type SearchResult } from "../../checkers/protocol/search.ts";
 import { passed, violated } from "../../checkers/verdict.ts";

@@ -1,13 +1,13 @@
 /** A round of requests to stores, on keys that no other round uses. */
 import { EMPTY_BYTES, Key, prefixEnd } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
-import type { Backoff } from "../../../engine/client/calls/backoff.ts";
+import type { Backoff } from "../../../client/core/calls/backoff.ts";
 import {
   type Located,
   REPEATABLE,
   type SendOptions,
-} from "../../../engine/client/routing/cluster.ts";
-import { ClientError } from "../../../engine/client/errors.ts";
+} from "../../../client/core/routing/cluster.ts";
+import { ClientError } from "../../../client/core/errors.ts";
 import { CommandPri, Context, DiskFullOpt } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { TIKV_SERVICE } from "../../../engine/protocol/gen/tikvpb.ts";
 import type { TikvCall, TikvUnaryMethods } from "../../../engine/protocol/services.ts";

@@ -1,11 +1,11 @@
 /** One client of a spike at one priority. It makes calls, and checks their effects. */
 import { Key, keyFromBytes } from "../../../engine/base/bytes.ts";
-import { Ending } from "../../../engine/client/calls/signals.ts";
-import type { ClientError } from "../../../engine/client/errors.ts";
-import type { Ports, Priority } from "../../../engine/client/ports.ts";
-import { RawClient } from "../../../engine/client/raw/raw-client.ts";
-import type { Cluster } from "../../../engine/client/routing/cluster.ts";
-import { overloadOf } from "../../../engine/client/routing/route-errors.ts";
+import { Ending } from "../../../client/core/calls/signals.ts";
+import type { ClientError } from "../../../client/core/errors.ts";
+import type { Ports, Priority } from "../../../client/core/ports.ts";
+import { RawClient } from "../../../client/core/raw/raw-client.ts";
+import type { Cluster } from "../../../client/core/routing/cluster.ts";
+import { overloadOf } from "../../../client/core/routing/route-errors.ts";
 import { below, type Random } from "../../base/random.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import { RawWriteChecker, REFUSED_CALLS } from "../../checkers/overload/raw-writes.ts";

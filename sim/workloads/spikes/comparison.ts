@@ -3,8 +3,8 @@
  * loads twice. The first run measures how long their calls need, which gives the second its
  * deadlines. So these loads are below the capacity by construction.
  */
-import { Ending } from "../../../engine/client/calls/signals.ts";
-import type { Clock, Priority } from "../../../engine/client/ports.ts";
+import { Ending } from "../../../client/core/calls/signals.ts";
+import type { Clock, Priority } from "../../../client/core/ports.ts";
 import { seededDraws, settle } from "../../base/decisions/decisions.ts";
 import { below, between, chance, pick, type Random, shuffled } from "../../base/random.ts";
 import { GRACE_US } from "../../checkers/client/ended-transactions.ts";

@@ -1,11 +1,11 @@
 /** The kinds of calls in a spike, with default limits and pages. No two transactions conflict. */
 import { Key } from "../../../engine/base/bytes.ts";
-import { TIMEOUT_MS, Backoff } from "../../../engine/client/calls/backoff.ts";
-import { RawClient } from "../../../engine/client/raw/raw-client.ts";
-import type { ReadOptions } from "../../../engine/client/reads/snapshot.ts";
-import type { Cluster } from "../../../engine/client/routing/cluster.ts";
-import type { Transaction } from "../../../engine/client/txn/transaction.ts";
-import type { TransactionOptions } from "../../../engine/client/writes/transaction-options.ts";
+import { TIMEOUT_MS, Backoff } from "../../../client/core/calls/backoff.ts";
+import { RawClient } from "../../../client/core/raw/raw-client.ts";
+import type { ReadOptions } from "../../../client/core/reads/snapshot.ts";
+import type { Cluster } from "../../../client/core/routing/cluster.ts";
+import type { Transaction } from "../../../client/core/txn/transaction.ts";
+import type { TransactionOptions } from "../../../client/core/writes/transaction-options.ts";
 import { RequestType } from "../../../engine/coprocessor/handler.ts";
 import { Mutation, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { send } from "../calls.ts";

@@ -1,5 +1,5 @@
 /** Makes the client library tell a store of its deadlines as other clients do. */
-import type { Ports } from "../../../engine/client/ports.ts";
+import type { Ports } from "../../../client/core/ports.ts";
 import type { Context } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { protocolOf } from "../../cluster/service/batching.ts";

@@ -1,5 +1,5 @@
 /** The calls of a service: a drawn mix, spread over several connections. */
-import type { Clock } from "../../../engine/client/ports.ts";
+import type { Clock } from "../../../client/core/ports.ts";
 import { below, pick, type Random, shuffled } from "../../base/random.ts";
 import type { CallResult } from "../../checkers/overload/service.ts";
 import { clientState } from "../../cluster/client-state.ts";

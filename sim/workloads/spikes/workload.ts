@@ -2,7 +2,7 @@
  * Spikes: calls arrive faster than the stores can serve them. The stores' processors are slowed
  * meanwhile, so that few calls are enough. The first client starts the calls of all.
  */
-import type { Clock, Priority } from "../../../engine/client/ports.ts";
+import type { Clock, Priority } from "../../../client/core/ports.ts";
 import { below, pick, type Random } from "../../base/random.ts";
 import { SERVICE, ServiceChecker } from "../../checkers/overload/service.ts";
 import { clientState } from "../../cluster/client-state.ts";

@@ -3,15 +3,15 @@ import { assert } from "../../../engine/base/assert.ts";
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../../engine/base/range.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
-import { Backoff } from "../../../engine/client/calls/backoff.ts";
+import { Backoff } from "../../../client/core/calls/backoff.ts";
 import {
   type Cluster,
   REPEATABLE,
   type SendOptions,
-} from "../../../engine/client/routing/cluster.ts";
-import { keyFailure } from "../../../engine/client/locks/key-errors.ts";
-import { readFromOf, type ReplicaOptions } from "../../../engine/client/routing/reading.ts";
-import { LockResolver } from "../../../engine/client/locks/resolver.ts";
+} from "../../../client/core/routing/cluster.ts";
+import { keyFailure } from "../../../client/core/locks/key-errors.ts";
+import { readFromOf, type ReplicaOptions } from "../../../client/core/routing/reading.ts";
+import { LockResolver } from "../../../client/core/locks/resolver.ts";
 import { KeyError } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { callOf } from "../calls.ts";
 import type { Page, ScanRequest } from "./checks.ts";

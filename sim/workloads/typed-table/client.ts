@@ -1,7 +1,7 @@
 /** Changes the typed table in transactions, and checks each page of its coprocessor requests. */
 import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
-import type { Transaction } from "../../../engine/client/txn/transaction.ts";
+import type { Transaction } from "../../../client/core/txn/transaction.ts";
 import { attempt } from "../calls.ts";
 import { transactionalSplitter } from "../splitter.ts";
 import { checkPages } from "../table/checks.ts";

@@ -8,11 +8,11 @@ import { Batch } from "../../../engine/coprocessor/executors/batch.ts";
 import { fixedSizeOf, Output } from "../../../engine/coprocessor/executors/output.ts";
 import { executorOf } from "../../../engine/coprocessor/executors/plan.ts";
 import type { Scope } from "../../../engine/coprocessor/executors/scope.ts";
-import type { Steps } from "../../../engine/coprocessor/expression/budget.ts";
-import { evalContext } from "../../../engine/coprocessor/expression/context.ts";
+import type { Steps } from "../../../engine/coprocessor/evaluation/budget.ts";
+import { evalContext } from "../../../engine/coprocessor/evaluation/context.ts";
 import { Meter } from "../../../engine/coprocessor/meter.ts";
 import { convertZone, type Time } from "../../../engine/coprocessor/time/time.ts";
-import { requestZone, UTC } from "../../../engine/coprocessor/time/zone.ts";
+import { requestZone, UTC } from "../../../engine/coprocessor/evaluation/zone.ts";
 import { SqlError } from "../../../engine/coprocessor/types/errors.ts";
 import { type FieldType, MysqlType } from "../../../engine/coprocessor/types/field-type.ts";
 import {

@@ -1,7 +1,7 @@
 /** Random requests on the typed table, each with the result that it must give for a page. */
 import type { KeyRange } from "../../../engine/base/range.ts";
 import { ColumnId } from "../../../engine/coprocessor/codec/column-reader.ts";
-import { EvalFlag, SqlMode } from "../../../engine/coprocessor/expression/context.ts";
+import { EvalFlag, SqlMode } from "../../../engine/coprocessor/evaluation/context.ts";
 import { RequestType } from "../../../engine/coprocessor/handler.ts";
 import * as tipb from "../../../engine/protocol/gen/tipb.ts";
 import { EncodeType, ExecType, Executor } from "../../../engine/protocol/gen/tipb.ts";

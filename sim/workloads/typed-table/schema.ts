@@ -13,7 +13,7 @@ import { collationOf } from "../../../engine/coprocessor/text/collation.ts";
 import { timeToPacked } from "../../../engine/coprocessor/time/codec.ts";
 import { durationToNanos } from "../../../engine/coprocessor/time/duration.ts";
 import type { Time } from "../../../engine/coprocessor/time/time.ts";
-import { UTC } from "../../../engine/coprocessor/time/zone.ts";
+import { UTC } from "../../../engine/coprocessor/evaluation/zone.ts";
 import { type FieldType, kindOf } from "../../../engine/coprocessor/types/field-type.ts";
 import type { Int } from "../../../engine/coprocessor/types/integer.ts";
 import type { Bytes, Value } from "../../../engine/coprocessor/types/value.ts";

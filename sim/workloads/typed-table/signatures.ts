@@ -1,5 +1,5 @@
 /** The arguments of every function signature that stores serve, as names of domains. */
-import { findSignature } from "../../../engine/coprocessor/expression/registry.ts";
+import { findSignature } from "../../../engine/coprocessor/compile/registry.ts";
 import type { Kind } from "../../../engine/coprocessor/types/field-type.ts";
 import { ScalarFuncSig } from "../../../engine/protocol/gen/tipb.ts";
 

@@ -1,7 +1,7 @@
 /**
  * The one check before anything that lowers redundancy: stopping nodes, removing a store, a member
  * or a replica, and changing rules, replication settings or labels. `rutile ctl` and the simulator
- * gather its evidence with `engine/client/redundancy.ts`. The placement driver does not apply it to
+ * gather its evidence with `client/core/redundancy.ts`. The placement driver does not apply it to
  * its HTTP API, which must accept what PD accepts.
  */
 import { StoreState } from "../../../protocol/gen/metapb.ts";

@@ -7,7 +7,7 @@ import { EMPTY_KEY, type Key } from "../../../base/bytes.ts";
 import * as idMap from "../../../base/id-map.ts";
 import { isDecodable, isTopBorder } from "../../../region/borders.ts";
 import { overlaps } from "../../../region/descriptor.ts";
-import { endsAtStartOf } from "../../../region/merge/state.ts";
+import { endsAtStartOf } from "../../../region/merge-state.ts";
 import { beforeKey, byId, byKey, type RegionInfo, versionOf } from "../../catalog/registry.ts";
 import { checkBoundaries } from "./split-checker.ts";
 import type { CheckerContext } from "./state.ts";

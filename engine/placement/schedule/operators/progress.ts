@@ -6,7 +6,7 @@ import { unreachable } from "../../../base/assert.ts";
 import { ConfChangeType } from "../../../protocol/gen/eraftpb.ts";
 import { Peer, PeerRole } from "../../../protocol/gen/metapb.ts";
 import type { ChangePeer } from "../../../protocol/gen/pdpb.ts";
-import { areMergeable } from "../../../region/merge/state.ts";
+import { areMergeable } from "../../../region/merge-state.ts";
 import { isJoint, isLearner, isVoter } from "../../catalog/peer.ts";
 import { confVerOf, type RegionInfo, versionOf } from "../../catalog/registry.ts";
 import { isDown, isLive, isPending, type StoreHealth } from "../cluster/health.ts";

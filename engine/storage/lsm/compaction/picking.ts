@@ -30,7 +30,7 @@ import {
 } from "./tiering.ts";
 import { hidden } from "../hidden.ts";
 import { firstFrom } from "../run.ts";
-import { crosses, tablesIn } from "../excise.ts";
+import { crosses, tablesIn } from "./excise.ts";
 import { tablesAt, sumAt } from "../version.ts";
 import type { Placed } from "../version.ts";
 import { deletedRanges, overlapsOf } from "./purge.ts";

@@ -9,7 +9,7 @@ import type { KeyRange } from "../../../base/range.ts";
 import type { ColumnFamily } from "../../types.ts";
 import { type Entry, type TableMeta, TOMBSTONE } from "../../table/types.ts";
 import { isRangeDeletedIn, NO_RANGE_TOMBSTONES, unite } from "../range-tombstones.ts";
-import type { TableReader } from "../reading/stack.ts";
+import type { TableReader } from "../memtable/stack.ts";
 import { meets, overlapping, type Run, tableOf } from "../run.ts";
 import type { Overlaps, Version } from "../types.ts";
 import { tableNumbered } from "../version.ts";

@@ -35,7 +35,7 @@ import type { Decoded, Wire } from "../../../base/wire.ts";
 import { familyNumber } from "../../family.ts";
 import { COLUMN_FAMILIES } from "../../types.ts";
 import type { ColumnFamily } from "../../types.ts";
-import { readFamily, readTable, tableToTuple } from "./table-codec.ts";
+import { readFamily, readTable, tableToTuple } from "../../table-codec.ts";
 import type { ApplyState, StagedTables, Version } from "../types.ts";
 import { LEVELS, allTables, versionOf, withTables } from "../version.ts";
 import type { Leaving, Placed } from "../version.ts";

@@ -22,7 +22,7 @@ import type { EditPurpose, RunningCompaction, TreeState } from "../state.ts";
 import { isStagingDurable, withoutStaged } from "../staged.ts";
 import type { ApplyState, Layer } from "../types.ts";
 import { tablesAt } from "../version.ts";
-import { crosses, levelAbove, snapshotLevels, tablesIn } from "../excise.ts";
+import { crosses, levelAbove, snapshotLevels, tablesIn } from "../compaction/excise.ts";
 import type { Choice } from "../compaction/choices.ts";
 
 export interface NextEdit {

@@ -18,7 +18,7 @@ import {
 import { familyNumber } from "../../family.ts";
 import { tableFile } from "../../table/file.ts";
 import type { TableDamage } from "../../table/types.ts";
-import { readFamily } from "./table-codec.ts";
+import { readFamily } from "../../table-codec.ts";
 
 export interface Verification {
   /** The Unix time at which the current pass began, and the size of all tables then. */

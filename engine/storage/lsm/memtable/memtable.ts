@@ -25,8 +25,8 @@ import type { Slot } from "./arena.ts";
 import { isRangeDeleted, withRangeTombstone } from "../range-tombstones.ts";
 import { NEWEST_BYTES, NewestIndex } from "./newest-index.ts";
 import { BLOOM_FILTER_BYTES, BloomFilter } from "./bloom-filter.ts";
-import { mayHold, mayMeet } from "../reading/stack.ts";
-import type { Older } from "../reading/stack.ts";
+import { mayHold, mayMeet } from "./stack.ts";
+import type { Older } from "./stack.ts";
 import type { Memtable } from "../types.ts";
 
 /** Bytes of an entry besides its key's and value's: slots of the tree, header of the string. */

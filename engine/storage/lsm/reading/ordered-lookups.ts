@@ -13,7 +13,7 @@ import { type Entry, type EntryCursor, type TableMeta, TOMBSTONE } from "../../t
 import type { ColumnFamily } from "../../types.ts";
 import { firstReaching, type Run } from "../run.ts";
 import type { Memtable, Stack } from "../types.ts";
-import { inMemtable, inTable, lookUp, type TableReader } from "./stack.ts";
+import { inMemtable, inTable, lookUp, type TableReader } from "../memtable/stack.ts";
 
 /** This many steps of a cursor cost about as much as a lookup and a seek. */
 const MAX_STEPS = 6;

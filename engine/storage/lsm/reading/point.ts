@@ -16,7 +16,7 @@ import type { Arena, Slot } from "../memtable/arena.ts";
 import { NONE, UNSURE } from "../memtable/newest-index.ts";
 import { isRangeDeleted, isRangeDeletedIn, rangeTombstoneAt } from "../range-tombstones.ts";
 import { endsBefore, firstReaching } from "../run.ts";
-import type { TableReader } from "./stack.ts";
+import type { TableReader } from "../memtable/stack.ts";
 import type { Memtable, Stack } from "../types.ts";
 
 /** Result: a tombstone may hide entries of older sources, so the caller must use a cursor. */

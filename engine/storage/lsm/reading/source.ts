@@ -15,7 +15,7 @@ import { keepsKeys } from "../memtable/memtable.ts";
 import { NO_RANGE_TOMBSTONES } from "../range-tombstones.ts";
 import { firstFrom, firstReaching } from "../run.ts";
 import type { Run } from "../run.ts";
-import type { TableReader } from "./stack.ts";
+import type { TableReader } from "../memtable/stack.ts";
 import type { Memtable } from "../types.ts";
 
 /** `EntryCursor.drain` for any cursor. */

@@ -24,7 +24,7 @@ import { MergeCursor, type MergeInput } from "./merge.ts";
 import { OrderedLookups } from "./ordered-lookups.ts";
 import { firstEntry, HIDDEN } from "./point.ts";
 import { MemtableEntries, RunEntries } from "./source.ts";
-import { lookUp, type TableReader } from "./stack.ts";
+import { lookUp, type TableReader } from "../memtable/stack.ts";
 import type { Memtable, Stack } from "../types.ts";
 import { LOOKUP_WORK, type ReadBudget } from "../../read-budget.ts";
 import { BudgetedCursor } from "./budgeted-cursor.ts";

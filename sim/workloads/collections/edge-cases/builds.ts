@@ -1,11 +1,11 @@
 /** Edge cases of a build's sorted runs and its end, and of the survey of an index. */
 import { keyToBytes } from "../../../../engine/base/bytes.ts";
-import { LEAD_MS } from "../../../../engine/client/collections/build-lead.ts";
-import { LEASE_MS } from "../../../../engine/client/collections/definition.ts";
-import { buildIndex } from "../../../../engine/client/collections/maintenance.ts";
-import type { BuildProgress } from "../../../../engine/client/collections/types.ts";
-import { dropIndex } from "../../../../engine/client/collections/drop.ts";
-import { deleteRecord } from "../../../../engine/client/collections/records.ts";
+import { LEAD_MS } from "../../../../client/core/collections/build-lead.ts";
+import { LEASE_MS } from "../../../../client/core/collections/definition.ts";
+import { buildIndex } from "../../../../client/core/collections/maintenance.ts";
+import type { BuildProgress } from "../../../../client/core/collections/types.ts";
+import { dropIndex } from "../../../../client/core/collections/drop.ts";
+import { deleteRecord } from "../../../../client/core/collections/records.ts";
 import type { TikvCall } from "../../../../engine/protocol/services.ts";
 import { definitionKey, entryPrefix, type IndexName } from "../../../checkers/collections/model.ts";
 import { parcelWith } from "../own-collection.ts";

@@ -1,7 +1,7 @@
 /** Edge cases of damaged indexes: what a mark or a duplicate refuses, and what still works. */
 import { type Key, keyToBytes } from "../../../../engine/base/bytes.ts";
-import { buildIndex } from "../../../../engine/client/collections/maintenance.ts";
-import { type Spoiling, whileMarked } from "../../../../engine/client/collections/marks.ts";
+import { buildIndex } from "../../../../client/core/collections/maintenance.ts";
+import { type Spoiling, whileMarked } from "../../../../client/core/collections/marks.ts";
 import { definitionKey, packed } from "../../../checkers/collections/model.ts";
 import { parcelWith } from "../own-collection.ts";
 import type { EdgeCase, Story } from "./edge-case.ts";

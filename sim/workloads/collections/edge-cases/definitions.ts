@@ -1,11 +1,11 @@
 /** Edge cases of the stored definition: other programs', missing ones, and overtaken changes. */
 import { keyToBytes } from "../../../../engine/base/bytes.ts";
-import { countEntries } from "../../../../engine/client/collections/counts.ts";
-import type { Layout } from "../../../../engine/client/collections/layout.ts";
-import { dropIndex } from "../../../../engine/client/collections/drop.ts";
-import { buildIndex } from "../../../../engine/client/collections/maintenance.ts";
-import type { Transaction } from "../../../../engine/client/txn/transaction.ts";
-import type { TxnClient } from "../../../../engine/client/txn/txn-client.ts";
+import { countEntries } from "../../../../client/core/collections/counts.ts";
+import type { Layout } from "../../../../client/core/collections/layout.ts";
+import { dropIndex } from "../../../../client/core/collections/drop.ts";
+import { buildIndex } from "../../../../client/core/collections/maintenance.ts";
+import type { Transaction } from "../../../../client/core/txn/transaction.ts";
+import type { TxnClient } from "../../../../client/core/txn/txn-client.ts";
 import { LEASE } from "../../../checkers/collections/calls.ts";
 import {
   definitionKey,

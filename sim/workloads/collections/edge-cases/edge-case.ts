@@ -4,11 +4,11 @@
  * own, steers a rival by its requests, and knows every answer. No fault excuses a failure here.
  */
 import { type Key, keyFromBytes, keyToBytes } from "../../../../engine/base/bytes.ts";
-import type { Layout } from "../../../../engine/client/collections/layout.ts";
-import { putRecord } from "../../../../engine/client/collections/records.ts";
-import type { BodyTracker, Observer, Ports, RunningBody } from "../../../../engine/client/ports.ts";
-import type { Transaction } from "../../../../engine/client/txn/transaction.ts";
-import type { TxnClient } from "../../../../engine/client/txn/txn-client.ts";
+import type { Layout } from "../../../../client/core/collections/layout.ts";
+import { putRecord } from "../../../../client/core/collections/records.ts";
+import type { BodyTracker, Observer, Ports, RunningBody } from "../../../../client/core/ports.ts";
+import type { Transaction } from "../../../../client/core/txn/transaction.ts";
+import type { TxnClient } from "../../../../client/core/txn/txn-client.ts";
 import type { Error as RegionError } from "../../../../engine/protocol/gen/errorpb.ts";
 import type { TikvCall } from "../../../../engine/protocol/services.ts";
 import { definitionKey, type Parcel, recordKey } from "../../../checkers/collections/model.ts";

@@ -3,13 +3,13 @@
  * writer that knows no indexes, and a read on the client inside a transaction's function.
  */
 import { type Key, keyToBytes } from "../../../../engine/base/bytes.ts";
-import { LEASE_MS } from "../../../../engine/client/collections/definition.ts";
-import { getByIndex } from "../../../../engine/client/collections/index-reads.ts";
-import type { Layout } from "../../../../engine/client/collections/layout.ts";
-import { migrateCollections } from "../../../../engine/client/collections/migration.ts";
-import { relyOnNoIndex } from "../../../../engine/client/collections/plain-writes.ts";
-import { guarded } from "../../../../engine/client/txn/internal-options.ts";
-import type { Transaction } from "../../../../engine/client/txn/transaction.ts";
+import { LEASE_MS } from "../../../../client/core/collections/definition.ts";
+import { getByIndex } from "../../../../client/core/collections/index-reads.ts";
+import type { Layout } from "../../../../client/core/collections/layout.ts";
+import { migrateCollections } from "../../../../client/core/collections/migration.ts";
+import { relyOnNoIndex } from "../../../../client/core/collections/plain-writes.ts";
+import { guarded } from "../../../../client/core/txn/internal-options.ts";
+import type { Transaction } from "../../../../client/core/txn/transaction.ts";
 import { entryPrefix, packed } from "../../../checkers/collections/model.ts";
 import { parcelWith } from "../own-collection.ts";
 import { encoded, layoutOf, RELEASES } from "../releases.ts";

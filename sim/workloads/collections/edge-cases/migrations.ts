@@ -1,8 +1,8 @@
 /** Edge cases of `migrate`: a rival's write during the rewrite, `writeAs`, and drops. */
 import { keyFromBytes, keyToBytes } from "../../../../engine/base/bytes.ts";
-import { migrateCollections } from "../../../../engine/client/collections/migration.ts";
-import type { MigrationProgress } from "../../../../engine/client/collections/migration-types.ts";
-import { deleteRecord } from "../../../../engine/client/collections/records.ts";
+import { migrateCollections } from "../../../../client/core/collections/migration.ts";
+import type { MigrationProgress } from "../../../../client/core/collections/migration-types.ts";
+import { deleteRecord } from "../../../../client/core/collections/records.ts";
 import { entryPrefix, parseValue } from "../../../checkers/collections/model.ts";
 import type { EdgeCase, Story } from "./edge-case.ts";
 

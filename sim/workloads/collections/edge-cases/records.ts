@@ -1,18 +1,14 @@
 /** Edge cases of reads and writes: pages, batches, the order of calls, and their round trips. */
 import { type Key, keyFromBytes, keyToBytes } from "../../../../engine/base/bytes.ts";
-import { Ending } from "../../../../engine/client/calls/signals.ts";
-import { clearRecords } from "../../../../engine/client/collections/clear.ts";
-import { countEntries, countRecords } from "../../../../engine/client/collections/counts.ts";
-import { pageOfIndex } from "../../../../engine/client/collections/index-reads.ts";
-import { buildIndex } from "../../../../engine/client/collections/maintenance.ts";
-import { deleteRecord, insertRecord } from "../../../../engine/client/collections/records.ts";
-import {
-  observerOf,
-  putRecord,
-  readRecord,
-} from "../../../../engine/client/collections/records.ts";
-import type { Transaction } from "../../../../engine/client/txn/transaction.ts";
-import type { TxnClient } from "../../../../engine/client/txn/txn-client.ts";
+import { Ending } from "../../../../client/core/calls/signals.ts";
+import { clearRecords } from "../../../../client/core/collections/clear.ts";
+import { countEntries, countRecords } from "../../../../client/core/collections/counts.ts";
+import { pageOfIndex } from "../../../../client/core/collections/index-reads.ts";
+import { buildIndex } from "../../../../client/core/collections/maintenance.ts";
+import { deleteRecord, insertRecord } from "../../../../client/core/collections/records.ts";
+import { observerOf, putRecord, readRecord } from "../../../../client/core/collections/records.ts";
+import type { Transaction } from "../../../../client/core/txn/transaction.ts";
+import type { TxnClient } from "../../../../client/core/txn/txn-client.ts";
 import { entryPrefix } from "../../../checkers/collections/model.ts";
 import { failureOf } from "../../library.ts";
 import { parcelWith } from "../own-collection.ts";

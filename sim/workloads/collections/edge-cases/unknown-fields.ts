@@ -1,7 +1,7 @@
 /** Edge cases of a program whose schema lacks the field `stamp`, which its writes must keep. */
 import { type Key, keyFromBytes, keyToBytes } from "../../../../engine/base/bytes.ts";
-import type { Layout } from "../../../../engine/client/collections/layout.ts";
-import type { EncodedRecord } from "../../../../engine/client/collections/schema.ts";
+import type { Layout } from "../../../../client/core/collections/layout.ts";
+import type { EncodedRecord } from "../../../../client/core/collections/schema.ts";
 import { type Parcel, parseValue } from "../../../checkers/collections/model.ts";
 import { encoded, layoutOf, type ReleaseName, RELEASES } from "../releases.ts";
 import type { EdgeCase, Story } from "./edge-case.ts";

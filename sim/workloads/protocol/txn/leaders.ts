@@ -1,7 +1,7 @@
 /** Places the keys of a round in separate regions, and moves their leaders. */
 import { inRange, Key, keyAfter } from "../../../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../../../engine/base/memcomparable.ts";
-import { ClientError } from "../../../../engine/client/errors.ts";
+import { ClientError } from "../../../../client/core/errors.ts";
 import type { Context } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { isDrained, isJoined } from "../../../../engine/store/query.ts";
 import { giveStore } from "../../../kernel/inbox.ts";

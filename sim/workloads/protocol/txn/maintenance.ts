@@ -2,7 +2,7 @@
 import { inRange, type Key, keyAfter } from "../../../../engine/base/bytes.ts";
 import { EVERYWHERE, within } from "../../../../engine/base/range.ts";
 import { Timestamp } from "../../../../engine/base/timestamp.ts";
-import { ClientError } from "../../../../engine/client/errors.ts";
+import { ClientError } from "../../../../client/core/errors.ts";
 import { Mutation, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { withoutGarbage } from "../../../checkers/protocol/txn/maintenance.ts";
 import type { StoreMachine } from "../../../kernel/world.ts";

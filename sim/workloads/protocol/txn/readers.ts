@@ -1,7 +1,7 @@
 /** Reads with every option, at timestamps next to those of the round's transactions. */
 import { EMPTY_KEY, type Key } from "../../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../../engine/base/timestamp.ts";
-import { REPEATABLE } from "../../../../engine/client/routing/cluster.ts";
+import { REPEATABLE } from "../../../../client/core/routing/cluster.ts";
 import { IsolationLevel, type ScanResponse } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { shuffled } from "../../../base/random.ts";
 import type { Fields } from "../store-round.ts";

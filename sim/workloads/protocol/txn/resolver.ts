@@ -1,7 +1,7 @@
 /** Lock resolution as client-go does it, and as older clients do with `KvCleanup`. */
 import { type Key, keyAfter } from "../../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP } from "../../../../engine/base/timestamp.ts";
-import { ClientError } from "../../../../engine/client/errors.ts";
+import { ClientError } from "../../../../client/core/errors.ts";
 import { Op, TxnInfo } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { KeyError, KeyRange } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { greatest } from "../../../checkers/protocol/txn/records.ts";

@@ -3,7 +3,7 @@
  */
 import { type Key, keyAfter } from "../../../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../../../engine/base/memcomparable.ts";
-import { REPEATABLE } from "../../../../engine/client/routing/cluster.ts";
+import { REPEATABLE } from "../../../../client/core/routing/cluster.ts";
 import { type GetResponse, LeaderInfo, Op } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import { ANY } from "../../../checkers/protocol/match.ts";
 import type { StoreMachine } from "../../../kernel/world.ts";

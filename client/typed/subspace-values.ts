@@ -1,0 +1,206 @@
+/** Calls the codec of a subspace with what the subspace declares, and names the key in errors. */
+import { type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
+import { isAbsent, isObject, misuse } from "../core/arguments.ts";
+import { keyMisuse } from "../core/collections/errors.ts";
+import type { EncodedRecord } from "../core/collections/schema.ts";
+import { connectionOf } from "../core/connection.ts";
+import { ClientError } from "../core/errors.ts";
+import { carryOver, type Write } from "./carry-over.ts";
+import { type CodecCall, type Complete, during, type Side } from "./codec-call.ts";
+import { type Codec, codecs } from "./codecs.ts";
+import { formatCodecOf } from "./format-codec.ts";
+import type { Migrations } from "./migrations.ts";
+import { mayHaveOrigins, type Recognised, recognisedIn, type Source } from "./origins.ts";
+import { SYMBOL_NAME } from "./origins.ts";
+import { NEEDS_OUTPUT, OTHER_PLACE } from "./remedies.ts";
+import { isBytesCodec, isSchema, reproduces, type StandardSchema, validated } from "./schema.ts";
+import { traitsOf } from "./schema-traits.ts";
+import { versionOf } from "./version-header.ts";
+
+const REFUSED = "cannot be given this value";
+const NEEDS_FORMAT =
+  "a subspace with a version needs a schema, codecs.json, codecs.msgpack or a codec that passes " +
+  "each value through one";
+const WITHOUT_FORMAT: readonly object[] = [codecs.text, codecs.bytes, codecs.none];
+
+export const codecOf = <Value, Input>(
+  given: Codec<Value, Input> | StandardSchema<Input, Value>,
+): Codec<Value, Input> =>
+  isSchema(given) && !isBytesCodec(given) ? codecs.json(given) : (given as Codec<Value, Input>);
+
+export class SubspaceValues<Value, Input> {
+  /** A codec of the program may hide a schema. */
+  readonly mayHaveSchema: boolean;
+  readonly #prefix: Key;
+  readonly #codec: Codec<Value, Input>;
+  readonly #isWrapped: boolean;
+  readonly #output: StandardSchema | undefined;
+  readonly #migrations: Migrations | undefined;
+  /**
+   * Without a schema and a version, a subspace reads values of any version. If it wrote one back,
+   * the value would lose its version, and be converted a second time.
+   */
+  #hasReadVersion = false;
+
+  constructor(
+    prefix: Key,
+    given: Codec<Value, Input> | StandardSchema<Input, Value>,
+    output: StandardSchema | undefined,
+    migrations: Migrations | undefined,
+  ) {
+    const codec = codecOf(given);
+    if (typeof codec?.encode !== "function" || typeof codec.decode !== "function")
+      misuse("value", "a codec such as codecs.text or codecs.json(), or a schema", codec);
+    if (!isAbsent(output) && !isSchema(output)) misuse("output", "a Standard Schema", output);
+    const format = formatCodecOf(codec);
+    this.#codec = codec;
+    this.#isWrapped = format === undefined;
+    this.mayHaveSchema = format
+      ? !isAbsent(output ?? format.schema)
+      : !WITHOUT_FORMAT.includes(codec);
+    this.#prefix = prefix;
+    this.#output = output ?? undefined;
+    this.#migrations = migrations;
+    if (migrations === undefined) return;
+    // An application's codec shows these mistakes only when it is called.
+    if (isAbsent(output) && format?.schema) throw new ClientError("misuse", NEEDS_OUTPUT);
+    if (WITHOUT_FORMAT.includes(codec)) throw new ClientError("misuse", NEEDS_FORMAT);
+  }
+
+  /** The value's bytes, and how to add the fields that its schema does not know. */
+  encode(key: Uint8Array, value: Input | Value, side: Side | undefined): EncodedRecord {
+    const failing = <T>(step: () => T): T => {
+      try {
+        return step();
+      } catch (error) {
+        const failure = this.failure(key, REFUSED, error);
+        // Zod's records reject a symbol among their keys.
+        if (failure.message.includes(`Symbol(${SYMBOL_NAME})`))
+          failure.message += `. A read has left out fields of that object. ${OTHER_PLACE}`;
+        throw failure;
+      }
+    };
+    const call = this.#callOf(side);
+    const bytes = failing(() => this.#encode(call, value));
+    const recognised = mayHaveOrigins(call.value)
+      ? failing(() => this.#recognisedIn(call, bytes))
+      : [];
+    const keepsFields = call.schema !== undefined && isObject(call.value);
+    if (!keepsFields && recognised.length === 0) return { bytes, complete: undefined };
+    const write: Write = {
+      prefix: this.#prefix,
+      version: this.#migrations?.version,
+      key: keyFromBytes(key),
+      hasSchema: keepsFields,
+      bytes,
+      recognised,
+      read: (stored) => this.#tryRead(stored),
+      encodeWith: (complete) => this.#encodeAgain(bytes, side, complete),
+    };
+    return { bytes, complete: (old, t) => failing(() => carryOver(write, old, t)) };
+  }
+
+  /** `from` is the transaction, snapshot or client of the read. */
+  decode(key: Uint8Array | Key, bytes: Uint8Array, from?: object): Value {
+    const sourceOf = (): Source => ({
+      prefix: this.#prefix,
+      version: this.#migrations?.version,
+      connection: from && connectionOf(from),
+      key: typeof key === "string" ? key : keyFromBytes(key),
+      bytes,
+      read: () => this.#tryRead(bytes).call.read!,
+    });
+    return this.#decodeKey(key, this.#callOf(undefined, undefined, sourceOf), bytes);
+  }
+
+  /** Whether a read migrates the value. A program's own codec may hide the stored version. */
+  isOld(key: Key, bytes: Uint8Array): boolean {
+    const { version = 1, steps } = this.#migrations ?? {};
+    if (versionOf(bytes) === version) return false;
+    const call = this.#callOf(undefined);
+    this.#decodeKey(key, call, bytes);
+    return (call.storedVersion ?? version) < version && (steps?.size ?? 0) > 0;
+  }
+
+  protected failure(key: Uint8Array, problem: string, cause: unknown): ClientError {
+    return keyMisuse(key, problem, cause);
+  }
+
+  #recognisedIn({ value, schema }: CodecCall, bytes: Uint8Array): readonly Recognised[] {
+    const mayReorder = schema !== undefined && traitsOf(schema).spansFields;
+    return recognisedIn(value, this.#tryRead(bytes).call.value, mayReorder);
+  }
+
+  #encodeAgain(bytes: Uint8Array, side: Side | undefined, complete: Complete): Uint8Array {
+    const value = this.#decode(this.#callOf(undefined), bytes);
+    return this.#encode(this.#callOf(side && "output", complete), value);
+  }
+
+  #encode(call: CodecCall, value: unknown): Uint8Array {
+    const { side } = call;
+    if (this.#hasReadVersion)
+      throw new Error("the subspace has read a value with a version: declare that `version`");
+    // A codec of JSON or MessagePack applies `output` itself.
+    const appliesOutput = this.#isWrapped && this.#migrations === undefined && side === "output";
+    const given = appliesOutput && this.#output ? checkedOutput(this.#output, value) : value;
+    const bytes = during(call, () => this.#codec.encode(given as Input));
+    // No format reads an empty value, so no migration can ever convert it a second time.
+    if (bypassesFormat(call) && bytes.length > 0) throw new Error(NEEDS_FORMAT);
+    return bytes;
+  }
+
+  #decodeKey(key: Uint8Array | Key, call: CodecCall, bytes: Uint8Array): Value {
+    try {
+      return this.#decode(call, bytes);
+    } catch (error) {
+      const bytesOfKey = typeof key === "string" ? keyToBytes(key) : key;
+      throw this.failure(bytesOfKey, "has a value that the codec cannot decode", error);
+    }
+  }
+
+  #decode(call: CodecCall, bytes: Uint8Array): Value {
+    const value = during(call, () => this.#codec.decode(bytes));
+    if (call.migrations === undefined) this.#hasReadVersion ||= (call.storedVersion ?? 0) > 0;
+    else if (bypassesFormat(call) && bytes.length > 0 && call.migrations.steps.size > 0)
+      throw new Error(`its migrations cannot run: ${NEEDS_FORMAT}`);
+    return value;
+  }
+
+  /** A read on behalf of a write. */
+  #tryRead(bytes: Uint8Array): ReturnType<Write["read"]> {
+    const call = this.#callOf(undefined);
+    try {
+      this.#decode(call, bytes);
+      return { call };
+    } catch (error) {
+      return { call, problem: error instanceof Error ? error.message : String(error) };
+    }
+  }
+
+  #callOf(side: Side | undefined, complete?: Complete, sourceOf?: () => Source): CodecCall {
+    return {
+      codec: this.#codec,
+      output: this.#output,
+      migrations: this.#migrations,
+      side,
+      complete,
+      sourceOf,
+      storedVersion: undefined,
+      schema: undefined,
+      uses: 0,
+      value: undefined,
+      read: undefined,
+      isPartial: false,
+    };
+  }
+}
+
+/** Whether the subspace has a version that the codec has neither stored nor read. */
+const bypassesFormat = ({ migrations, storedVersion }: CodecCall): boolean =>
+  migrations !== undefined && storedVersion === undefined;
+
+function checkedOutput(output: StandardSchema, given: unknown): unknown {
+  const value = validated(output, given);
+  if (reproduces(output, value)) return value;
+  throw new Error("`output` must accept its own result unchanged: remove its transforms");
+}

@@ -1,0 +1,33 @@
+/**
+ * `rutile/sim`: a user's own code against a simulated cluster. See docs/simulate/testing.md.
+ */
+export { defineScenario } from "./scenarios/define.ts";
+export type {
+  CustomWorkload,
+  Duration,
+  DurationRange,
+  FaultDefinition,
+  FaultTarget,
+  ScenarioContext,
+  ScenarioDefinition,
+} from "../sim/frontends/custom/definition.ts";
+export { NondeterminismError } from "./guard.ts";
+export { ClientError } from "../client/core/errors.ts";
+export { collection } from "../client/collections/collection.ts";
+export { codecs, subspace } from "../client/typed/index.ts";
+export {
+  CALL_FAULT_NAMES,
+  type AnyFaultName,
+  type CallFaultName,
+  FAULT_NAMES,
+  type FaultName,
+} from "../sim/frontends/proptest/faults.ts";
+export type { Schedule } from "../sim/base/decisions/schedule.ts";
+export type { Held, History } from "../sim/frontends/proptest/history.ts";
+export type { LoadOptions, SimulatedProcess } from "../sim/frontends/proptest/process.ts";
+export type { Simulation, StartProcess } from "../sim/frontends/proptest/simulation.ts";
+export type { ProcessOptions, RunningProcess } from "../sim/frontends/proptest/supervisor.ts";
+export { simulate, type SimulationOptions, type SimulationResult } from "./simulate.ts";
+export { type EachFaultOptions, type EachFaultResult, simulateEachFault } from "./each-fault.ts";
+export { SimulationError } from "./error.ts";
+export { Coverage } from "./coverage.ts";

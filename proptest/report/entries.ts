@@ -1,0 +1,81 @@
+/** Merges a program's activities into the log of its run. Each stands where it has ended. */
+import { ensure } from "../../sim/base/collections.ts";
+import { formatLine, type Line, seconds } from "../../sim/base/trace/trace.ts";
+import { transactionAuthors } from "../../sim/checkers/authors.ts";
+import { commitLines } from "../../sim/frontends/proptest/story.ts";
+import type { World } from "../../sim/kernel/world.ts";
+import { sourceOf } from "../callers.ts";
+import { type Activity, isWrite } from "./activity.ts";
+import type { Concern } from "./concern.ts";
+import { describeSteps } from "./steps.ts";
+import type { Versions } from "./versions.ts";
+
+export interface Entry {
+  readonly line: string;
+  readonly activity?: Activity;
+  /** Set if the run's own log has no line for the activity. */
+  readonly isAdded?: boolean;
+  /** Set if the program has not learned the outcome of a commit. */
+  readonly isUncertain?: boolean;
+}
+
+/** A little more than the columns of the time and the topic. */
+const INDENT = " ".repeat(23);
+
+export function entriesOf(
+  world: World,
+  lines: readonly Line[],
+  activities: readonly Activity[],
+): readonly Entry[] {
+  const atLine = new Map<Line, Entry>();
+  const before = new Map<number, Entry[]>();
+  for (const activity of activities.toSorted((a, b) => a.last.order - b.last.order)) {
+    const { startTimestamps, process, last, state } = activity;
+    const startTs = startTimestamps.find((one) => commitLines(world).has(one));
+    if (startTs !== undefined) {
+      const line = commitLines(world).get(startTs)!;
+      const isUncertain = transactionAuthors(world).get(startTs)?.reported.type === "nothing";
+      atLine.set(line, { line: formatLine(line), activity, isUncertain });
+      continue;
+    }
+    const text = `${process}: ${headOf(activity)}`;
+    const line = formatLine({ timeUs: last.timeUs, topic: "client", text });
+    const entry = { line, activity, isAdded: true, isUncertain: state === "committing" };
+    ensure(before, Math.min(last.lines, lines.length), () => []).push(entry);
+  }
+  const merged = lines.flatMap((line, index) => [
+    ...(before.get(index) ?? []),
+    atLine.get(line) ?? { line: formatLine(line) },
+  ]);
+  return [...merged, ...(before.get(lines.length) ?? [])];
+}
+
+function headOf({ kind, state, steps }: Activity): string {
+  if (kind === "call") return "call outside a transaction";
+  if (kind !== "transaction") return kind;
+  if (state === "open") return "transaction that never reaches its commit";
+  if (state === "committing") return "commit begins, and never returns";
+  if (state === "rolled back") return "transaction is rolled back";
+  return steps.some(({ step }) => isWrite(step)) ? "commit is refused" : "read-only transaction";
+}
+
+/** The entry's line, and below it the source, the steps and the true outcome of its activity. */
+export function linesOf(
+  { line, activity, isUncertain }: Entry,
+  versions: Versions,
+  concern?: Concern,
+): string[] {
+  if (activity === undefined) return [line];
+  const { begunUs, isolation, stack } = activity;
+  const [name, source] = [versions.nameOf(activity), stack && sourceOf(stack)];
+  const level = isolation === undefined ? "" : ` (${isolation} isolation)`;
+  const details = [
+    `${name}${level} began at ${seconds(begunUs)}${source === undefined ? "" : ` in ${source}`}`,
+    ...describeSteps(activity, versions, concern),
+  ];
+  if (isUncertain === true) {
+    if (versions.commitTsOf(activity) !== undefined) details.push(`in fact, ${name} has committed`);
+    else if (!versions.hasLocks(activity)) details.push(`in fact, ${name} has not committed`);
+  }
+  return [line, ...details.map((detail) => INDENT + detail)];
+}

@@ -1,0 +1,123 @@
+/**
+ * Records the transactions and snapshots of a program. It wraps the public methods and not
+ * the messages, which show neither how much of a scan was used nor which attempt a read belongs to.
+ */
+import { type BytesLike, bytesOf, keyOf } from "../../client/core/bytes.ts";
+import type { TransactionFacts } from "../../client/core/ports.ts";
+import type { Body } from "../../client/core/txn/retries.ts";
+import type { Snapshot } from "../../client/core/reads/snapshot.ts";
+import type { Transaction } from "../../client/core/txn/transaction.ts";
+import type { PutOptions } from "../../client/core/writes/transaction-options.ts";
+import type { TxnClient } from "../../client/core/txn/txn-client.ts";
+import { captureStack } from "../callers.ts";
+import { inside, withContext } from "../context.ts";
+import { type Activity, copyOf } from "./activity.ts";
+import { fixed, noting, recordReads } from "./reads.ts";
+import { type Recording, replace } from "./recording.ts";
+import { recordWatches } from "./watches.ts";
+
+/** The methods of a client that begin transactions. */
+const BEGINNING = [
+  "begin",
+  "transaction",
+  "transactionWithCommitTs",
+  "put",
+  "delete",
+  "deleteRange",
+];
+
+const activities = new WeakMap<Transaction, Activity>();
+
+export function recordClient(recording: Recording, process: string, client: TxnClient): void {
+  recordReads(recording, client, () => recording.begin("call", process, client, captureStack()));
+  const notingErrors =
+    (body: Body<unknown>): Body<unknown> =>
+    (t) =>
+      noting(recording, activities.get(t)!, "its body", (async () => await body(t))());
+  for (const method of [...BEGINNING, "snapshot", "timestamp"]) {
+    recording.wrap<unknown[], unknown>(client, method, async (proceed, ...args) => {
+      const stack = captureStack();
+      if (typeof args[0] === "function") args[0] = notingErrors(args[0] as Body<unknown>);
+      try {
+        // A transaction is created later, and finds the stack in its context.
+        const result = await withContext({ stack }, () => proceed(...args));
+        if (method === "snapshot")
+          recordSnapshot(recording, process, result as Snapshot).stack = stack;
+        return result;
+      } catch (error) {
+        if (recording.isNewError(error))
+          recording.addError(recording.begin("call", process, client, stack), method, error);
+        throw error;
+      }
+    });
+  }
+  recordWatches(recording, process, client);
+}
+
+export function recordSnapshot(
+  recording: Recording,
+  process: string,
+  snapshot: Snapshot,
+): Activity {
+  const activity = recording.begin("snapshot", process, snapshot);
+  activity.readTs = snapshot.timestamp;
+  recordReads(recording, snapshot, () => activity);
+  replace<[bigint], Snapshot>(snapshot, "at", (proceed, timestamp) => {
+    const other = proceed(timestamp);
+    recordSnapshot(recording, process, other).stack = captureStack();
+    return other;
+  });
+  return activity;
+}
+
+export function recordTransaction(
+  recording: Recording,
+  process: string,
+  t: Transaction,
+  facts: TransactionFacts,
+): void {
+  const { options, lockTs } = facts;
+  const here = inside.getStore();
+  const activity = recording.begin("transaction", process, t, here?.stack);
+  activities.set(t, activity);
+  activity.isolation = options.isolation ?? "serializable";
+  if (options.isolation !== "read_committed") activity.readTs = t.startTs;
+  activity.startTimestamps = lockTs === undefined ? [t.startTs] : [lockTs, t.startTs];
+  recordReads(recording, t, () => activity);
+  recordWrites(recording, t, activity);
+  facts.onWrite = (key, type, value) =>
+    recording.add(activity, { type, key, value: value && copyOf(value), expireInMs: undefined });
+  recording.wrap<unknown[], unknown>(t, "commit", async (proceed, ...args) => {
+    if (activity.state !== "open") return noting(recording, activity, "commit", proceed(...args));
+    recording.setState(activity, "committing");
+    try {
+      return await proceed(...args);
+    } catch (error) {
+      // The log has a line for a failed commit.
+      recording.isNewError(error);
+      throw error;
+    } finally {
+      recording.setState(activity, "ended");
+    }
+  });
+  recording.wrap<unknown[], void>(t, "rollback", (proceed, ...args) => {
+    if (activity.state === "open") recording.setState(activity, "rolled back");
+    return proceed(...args);
+  });
+}
+
+function recordWrites(recording: Recording, t: Transaction, activity: Activity): void {
+  for (const type of ["put", "insert", "delete"] as const) {
+    recording.wrap<[BytesLike, BytesLike, PutOptions?], void>(t, type, async (proceed, ...args) => {
+      const [key, given] = [fixed(args[0]), fixed(args[1])];
+      await noting(recording, activity, type, proceed(...args));
+      const value = type === "delete" ? undefined : copyOf(bytesOf(given));
+      recording.add(activity, { type, key: keyOf(key), value, expireInMs: args[2]?.expireInMs });
+    });
+  }
+  recording.wrap<[readonly BytesLike[]], void>(t, "lockKeys", async (proceed, ...args) => {
+    args[0] = fixed(args[0]);
+    await noting(recording, activity, "lockKeys", proceed(...args));
+    for (const key of args[0]) recording.add(activity, { type: "lock", key: keyOf(key) });
+  });
+}

@@ -1,0 +1,127 @@
+/**
+ * The pending calls of a state machine, by ticket. Each reply goes to its caller, or is dropped if
+ * the caller has cancelled.
+ */
+import { Ticket, nextTicket } from "../../engine/base/ids.ts";
+import type { Signal } from "../../client/core/ports.ts";
+import { Ending } from "../../client/core/calls/signals.ts";
+import { INTERNAL } from "../../engine/protocol/status.ts";
+import type { Admission } from "../../engine/service/admission/admission.ts";
+import type { Server, Waiter } from "../../engine/service/ports.ts";
+import type { ScanGuard } from "../../engine/service/scans/guard.ts";
+import { RecentMap } from "../../runtime/recent-map.ts";
+
+/**
+ * Submits requests to a state machine. The call's types belong to the machine; the service tables
+ * guarantee them.
+ */
+export interface Asker {
+  readonly admission?: Admission;
+  /** `call` is the call that has carried the request, if there is one. */
+  readonly request: (ticket: Ticket, method: string, request: unknown, call?: object) => void;
+  readonly cancelled: (ticket: Ticket) => void;
+}
+
+type Prepared = { readonly request: unknown } | { readonly response: unknown };
+
+/** `ended` is aborted when the caller has its answer, or has cancelled. */
+export type Preparation = (ticket: Ticket, ended: Signal) => Promise<Prepared>;
+
+export class Requests implements Server {
+  /** May put a waiter of its own before that of a request, to do more work on the reply. */
+  intercept: ((method: string, request: unknown, waiter: Waiter) => Waiter) | undefined;
+  /** May do work before a request is submitted, and then replace or answer it. */
+  prepare: ((method: string, request: unknown) => Preparation | undefined) | undefined;
+  /** Only a store has it. */
+  scans: ScanGuard | undefined;
+  readonly admission: Admission | undefined;
+  readonly #asker: Asker;
+  readonly #waiting = new RecentMap<Waiter>(4096);
+  #last = Ticket(0);
+
+  constructor(asker: Asker) {
+    this.#asker = asker;
+    this.admission = asker.admission;
+  }
+
+  get size(): number {
+    return this.#waiting.size;
+  }
+
+  ask(method: string, request: unknown, waiter: Waiter): Ticket {
+    const ticket = (this.#last = nextTicket(this.#last));
+    const preparation = this.prepare?.(method, request);
+    if (preparation === undefined) {
+      this.#add(ticket, method, request, waiter);
+      this.#asker.request(ticket, method, request, waiter.call);
+    } else {
+      const ended = new Ending();
+      this.#add(ticket, method, request, signalling(waiter, ended));
+      this.#submitLater(ticket, method, preparation(ticket, ended));
+    }
+    return ticket;
+  }
+
+  #add(ticket: Ticket, method: string, request: unknown, waiter: Waiter): void {
+    this.#waiting.add(ticket, this.intercept?.(method, request, waiter) ?? waiter);
+  }
+
+  #submitLater(ticket: Ticket, method: string, preparing: Promise<Prepared>): void {
+    preparing.then(
+      (prepared) => {
+        if ("response" in prepared) this.answer(ticket, prepared.response);
+        else if (this.#waiting.get(ticket) !== undefined)
+          this.#asker.request(ticket, method, prepared.request);
+      },
+      (error: unknown) => this.refuse(ticket, INTERNAL, String(error)),
+    );
+  }
+
+  /** Resolves to the cause if the request is refused, and drops the reply. */
+  outcome(method: string, request: unknown): Promise<string | undefined> {
+    return new Promise((resolve) => {
+      this.ask(method, request, {
+        answered: () => resolve(undefined),
+        refused: (_, cause) => resolve(cause),
+      });
+    });
+  }
+
+  answer(ticket: Ticket, response: unknown): void {
+    this.#waiting.take(ticket)?.answered(response);
+  }
+
+  refuse(ticket: Ticket, code: number, message: string): void {
+    this.#waiting.take(ticket)?.refused(code, message);
+  }
+
+  /** The caller of `ticket` has cancelled. */
+  cancel(ticket: Ticket): void {
+    const waiter = this.#waiting.take(ticket);
+    if (waiter === undefined) return;
+    waiter.cancelled?.();
+    this.#asker.cancelled(ticket);
+  }
+
+  cancelAll(call: object): void {
+    for (const [ticket] of this.#waiting.entries((waiter) => waiter.call === call))
+      this.cancel(Ticket(ticket));
+  }
+}
+
+/** Aborts `ended` with any outcome of `waiter`. */
+const signalling = (waiter: Waiter, ended: Ending): Waiter => ({
+  ...(waiter.call && { call: waiter.call }),
+  answered(response) {
+    ended.abort();
+    waiter.answered(response);
+  },
+  refused(code, message) {
+    ended.abort();
+    waiter.refused(code, message);
+  },
+  cancelled() {
+    ended.abort();
+    waiter.cancelled?.();
+  },
+});

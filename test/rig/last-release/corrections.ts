@@ -1,0 +1,35 @@
+/** The results of releases that later builds have corrected. Any other difference is a failure. */
+import type { Release } from "../../../bench/released.ts";
+import type { Difference } from "./transcript.ts";
+
+export interface Correction {
+  /** Those that have the wrong result. */
+  readonly releases: readonly Release[];
+  readonly text: string;
+  readonly matches: (difference: Difference) => boolean;
+}
+
+const SYMBOL = /(?:, )?Symbol\(unknown fields\): UnknownFields (?:\[UnknownFields\] )?\{\}/g;
+const withoutSymbols = (step: Difference["older"]): string =>
+  JSON.stringify(step).replaceAll(SYMBOL, "").replaceAll("{  }", "{}");
+
+const CORRECTIONS: readonly Correction[] = [
+  {
+    releases: ["0.14.0"],
+    text: "an object with unknown fields has a symbol",
+    matches: ({ older, newer }) => withoutSymbols(older) === withoutSymbols(newer),
+  },
+];
+
+/** `version` is that of the older build. */
+export const correctionOf = (
+  version: string,
+  difference: Difference,
+  corrections: readonly Correction[] = CORRECTIONS,
+): Correction | undefined =>
+  corrections.find(
+    ({ releases, matches }) =>
+      releases.includes(version as Release) &&
+      difference.older.call === difference.newer.call &&
+      matches(difference),
+  );

@@ -1,0 +1,64 @@
+/** `--cf` of `ctl export` and `ctl import`, on a simulated cluster. */
+import * as assert from "uvu/assert";
+import { type DataSet, withClusterDataSet, withDataSet } from "../../../cli/ctl/export/data-set.ts";
+import type { NumberedPair } from "../../../cli/ctl/export/reader.ts";
+import { Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
+import { EVERYWHERE } from "../../../engine/base/range.ts";
+import { DEFAULT_SIZES, type Run } from "../../../backup/core/ports.ts";
+import { RawClient } from "../../../client/core/raw/raw-client.ts";
+import { Ending } from "../../../client/core/calls/signals.ts";
+import { crcDigest } from "../../../sim/workloads/backup/directory.ts";
+import { SimulatedCluster } from "../../rig/client/simulated.ts";
+import { suite } from "../../harness.ts";
+
+const test = suite("export and import: column families");
+
+const pair = (key: string, value: string): NumberedPair => ({
+  line: 1,
+  key: Key(key),
+  value: keyToBytes(Key(value)),
+  expiresAtMs: 0,
+});
+
+async function exported(data: DataSet): Promise<string[]> {
+  const found: string[] = [];
+  for await (const page of data.scan(await data.now()))
+    for (const { key, value } of page) found.push(`${key}=${keyFromBytes(value)}`);
+  return found;
+}
+
+test("raw keys are compared, written, read and removed only in the named column family", () => {
+  const cluster = new SimulatedCluster("column families", 1);
+  return cluster.run(async (_, ports) => {
+    const run: Run = {
+      connect: () => cluster.rawClusterOf(ports),
+      digest: crcDigest,
+      stop: new Ending(),
+      timeoutMs: 10_000,
+      concurrency: 1,
+      gcTtlSeconds: 60,
+      sizes: DEFAULT_SIZES,
+      onPhase: () => undefined,
+    };
+    const client = new RawClient(cluster.rawClusterOf(ports));
+    await client.put("a", "default");
+    await withClusterDataSet(run, { raw: true, cf: "write" }, EVERYWHERE, async (data) => {
+      assert.is(await data.write([pair("a", "1"), pair("b", "2")], false), 2);
+      assert.equal(await exported(data), ["a=1", "b=2"]);
+      assert.is(keyFromBytes((await client.get("b", { columnFamily: "write" }))!), "2");
+      await data.remove([pair("a", "1")]);
+      assert.equal(await exported(data), ["b=2"]);
+    });
+    assert.equal(await withClusterDataSet(run, { raw: true }, EVERYWHERE, exported), ["a=default"]);
+  });
+});
+
+test("--cf without --raw is refused before a connection is made", async () => {
+  const flags = { cf: "write" } as Parameters<typeof withDataSet>[0];
+  assert.match(
+    await withDataSet(flags, EVERYWHERE, exported).then(String, String),
+    "--cf needs --raw",
+  );
+});
+
+test.run();

@@ -1,0 +1,95 @@
+/** An export of records is imported by another version of its collection. */
+import { deepStrictEqual as same } from "node:assert";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite } from "../../harness.ts";
+import { ctlWith } from "../../rig/cli/ctl-command.ts";
+import { scratch } from "../../rig/embedded/databases.ts";
+import { saved, type Table, table } from "../../rig/embedded/record-files.ts";
+
+const test = suite("embedded: import of other versions");
+
+const first = table(
+  `key: ["integer"], value: z.object({ euros: z.number(), zip: z.string(), at: z.date(), ids: z.array(z.bigint()) })`,
+  "",
+);
+const second = table(
+  `key: ["integer"], value: z.object({ cents: z.int(), zip: z.string(), ms: z.int(),
+    next: z.array(z.bigint()) }),
+  version: 2,
+  migrations: { 2: (old) => ({ ...old, cents: old.euros * 100,
+    ms: old.at.getTime(), next: old.ids.map((id) => id + 1n) }) }`,
+  "",
+);
+const lineWith = (ids: string): string =>
+  `{"key":[1],"value":{"euros":35,"zip":"10115","at":"1970-01-01T00:00:00.005Z","ids":[${ids}]}}`;
+
+async function exported({ module }: Table, file: string): Promise<string> {
+  const ctl = ctlWith("--data-dir", scratch(), "--collection", module);
+  const copy = join(scratch(), "copy.jsonl");
+  await ctl.says(`import ${file}`, /^0 imported 1 record/);
+  await ctl.says(`export ${copy}`, /^0 exported 1 record/);
+  return copy;
+}
+
+test("a later version migrates an export with its types, and an earlier one refuses it", async () => {
+  const file = await exported(first, saved(lineWith('"5"')));
+  same(JSON.parse(readFileSync(file, "utf8")), {
+    ...JSON.parse(lineWith('"5"')),
+    version: 1,
+    tags: { at: "$date", ids: { 0: "$bigint" } },
+  });
+  const expected = [{ cents: 3500, zip: "10115", ms: 5, next: [6n] }];
+  same(await second.values(file), expected);
+  const later = await exported(second, file);
+  same(await second.values(later), expected);
+  await first.refuses(later, "", /line 1: the record has version 2, but rows declares 1/);
+});
+
+test("an export without versions needs its version, and the types of doubtful texts", async () => {
+  const file = saved(lineWith(""));
+  await second.refuses(file, "", /line 1: the record has no version.*--from-version/);
+  await second.refuses(file, "--from-version 1", /need the type of zip.*--types 'zip=TYPE'/);
+  same(await second.values(file, "--from-version 1 --types zip=string,at=date"), [
+    { cents: 3500, zip: "10115", ms: 5, next: [] },
+  ]);
+  await second.refuses(file, "--from-version 2", /line 1, field cents/);
+});
+
+test("large numbers and big integers keep their types through an export", async () => {
+  const any = table(`key: ["integer"], value: codecs.msgpack()`, "");
+  const line = '{"key":[1],"value":[1500000000123456800,{"$bigint":"1500000000123456800"},1e300]}';
+  same(await any.values(await exported(any, saved(line))), [
+    [Number(1500000000123456800n), 1500000000123456800n, 1e300],
+  ]);
+});
+
+test("--overwrite keeps the fields that the schema does not know, or writes nothing", async () => {
+  const of = (top: string, inner: string): Table =>
+    table(
+      `key: ["integer"], value: z.object({ n: z.int(), ${top}
+      in: z.object({ a: z.int(), ${inner} }) })`,
+    );
+  const path = scratch();
+  const [wide, narrow] = [of("secret: z.string(),", "b: z.int()"), of("", "")].map(({ module }) =>
+    ctlWith("--data-dir", path, "--collection", module),
+  );
+  const line = (id: number, value: object): string => `${JSON.stringify({ key: [id], value })}\n`;
+  const whole = { n: 1, secret: "s", in: { a: 1, b: 7 } };
+  await wide!.says(`import ${saved(line(1, whole) + line(2, whole))}`, /^0 imported 2/);
+  const edited = line(1, { n: 2, in: { a: 1 } });
+  await narrow!.says(
+    `import ${saved(edited + line(2, { n: 1, in: { a: 2 } }))} --overwrite`,
+    /line 2: key \[2\] cannot be replaced: .*"in\.b".*delete the record.*; nothing was imported/,
+  );
+  await narrow!.says(`import ${saved(edited)} --overwrite`, /^0 imported 1/);
+  const copy = join(scratch(), "copy.jsonl");
+  await wide!.says(`export ${copy}`, /^0 exported 2/);
+  const lines = readFileSync(copy, "utf8").trim().split("\n");
+  same(
+    lines.map((text) => (JSON.parse(text) as { value: unknown }).value),
+    [{ ...whole, n: 2 }, whole],
+  );
+});
+
+test.run();
