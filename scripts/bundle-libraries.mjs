@@ -25,7 +25,7 @@ async function include(module, libraries) {
     banner: { js: libraries.map(licenseOf).join("\n") },
     bundle: true,
     format: "esm",
-    target: "es2025",
+    target: "node26",
     plugins: [onlyLibraries],
     logLevel: "warning",
     write: false,

@@ -214,7 +214,7 @@ const { outputFiles } = await build({
   packages: "external",
   format: "esm",
   platform: "node",
-  target: "es2025",
+  target: "node26",
   banner: { js: libraryCheck(manifest) },
   plugins: [{ name: "load", setup }],
   logLevel: "warning",

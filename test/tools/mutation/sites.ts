@@ -134,7 +134,7 @@ export function instrument(file: string, source: string, sample: readonly Site[]
 const transpile = (source: string): { readonly code: string; readonly map: string } =>
   transformSync(source, {
     loader: "ts",
-    target: "es2025",
+    target: "node26",
     sourcemap: true,
     tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
   });

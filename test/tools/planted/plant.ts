@@ -107,7 +107,7 @@ async function transpiled(sources: Files): Promise<Files> {
   const files = [...sources].map(async ([file, text]) => {
     // Keeps the imports that an edit leaves unused, as the compiler does.
     const tsconfigRaw = { compilerOptions: { verbatimModuleSyntax: true } };
-    const { code } = await transform(text, { loader: "ts", target: "es2025", tsconfigRaw });
+    const { code } = await transform(text, { loader: "ts", target: "node26", tsconfigRaw });
     const path = join("dist", file.replace(/\.ts$/, ".js"));
     return [path, code.replace(/((?:from|import) "\.[^"]*)\.ts"/g, '$1.js"')] as const;
   });
