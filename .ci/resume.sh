@@ -14,7 +14,7 @@ hash_inputs() {
       sort -z | xargs -0r sha256sum 2>&1
     git rev-parse --git-dir || echo "$work"
     node --version
-    for variable in seed FC_SEED TEST_TITLE "${optional[@]}"; do echo "${!variable:-}"; done
+    for variable in seed FC_SEED TEST_TITLE TEST_CLIENTS SCENARIO_SEEDS "${optional[@]}"; do echo "${!variable:-}"; done
   } 2>/dev/null | sha256sum
 }
 

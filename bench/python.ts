@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 
 const exec = promisify(execFile);
 const root = fileURLToPath(new URL("../../", import.meta.url));
-const project = join(root, "test", "clients", "python");
+const project = join(root, "test/rig/tikv-clients", "python");
 
 /** Returns the interpreter that has the client, or why this machine cannot run it. */
 export async function installPython(): Promise<string | { readonly missing: string }> {

@@ -92,7 +92,9 @@ overrideHost(() => {
     portsOfDatabase,
     supervisor,
     others,
-    noteUseByFirst: () => void (canCrash() && warnOfHandler(here.process.name)),
+    noteUseByFirst: () => {
+      if (canCrash()) warnOfHandler(here.process.name);
+    },
     backUp: backUpToNowhere,
   };
 });

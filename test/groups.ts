@@ -17,8 +17,15 @@ export const TIMEOUT_SECONDS = {
   long: 4200,
   /** Clusters of real processes. */
   cluster: 900,
+  /** TiKV's own clients on real processes. */
+  "tikv-clients": 3600,
+  /** The packed package in a project of its own. It needs npm's registry. */
+  package: 3600,
+  /** The pages in Chromium. */
   browser: 600,
   tidb: 7200,
+  /** Tests that need further toolchains or systems. A check selects them by their path. */
+  outside: 4200,
 } as const;
 
 export type Group = keyof typeof TIMEOUT_SECONDS;

@@ -3,16 +3,17 @@
  * when a test throws something that is no Error; both fail here, and every test is counted.
  */
 import { suite as uvuSuite } from "uvu";
+import { type Outcomes, type Tally, tallyInto } from "./rig/runner/tally.ts";
 
-export interface Counts {
+export interface Counts extends Outcomes {
   suites: number;
-  passed: number;
-  failed: number;
-  skipped: number;
 }
 
 /** True counts of this process, read by `main.ts` after the run. */
 export const counts: Counts = { suites: 0, passed: 0, failed: 0, skipped: 0 };
+
+/** Takes the checks of a test that was declared with `withChecks`. */
+export const tally: Tally = tallyInto(counts);
 
 let declared = 0;
 /** If set, only the tests whose title contains it are run. */
@@ -28,6 +29,11 @@ export function skip(reason: string): never {
 export interface Suite {
   /** `title` is a sentence that states the rule. */
   (title: string, body: () => void | Promise<void>): void;
+  /**
+   * A test that reports its checks to `tally`, such as the rules that another program prints. Each
+   * check counts as a test. The test fails if a check does, or if it makes none.
+   */
+  withChecks(title: string, body: () => Promise<void>): void;
   /** Must be called once at the end of the file. */
   run(): void;
 }
@@ -36,13 +42,15 @@ export function suite(name: string): Suite {
   const inner = uvuSuite(name);
   declared += 1;
   let tests = 0;
-  const add = (title: string, body: () => void | Promise<void>): void => {
+  const add = (title: string, body: () => void | Promise<void>, hasChecks = false): void => {
     tests += 1;
     if (!title.includes(ONLY_TITLE)) return;
     inner(title, async () => {
+      const before = { ...counts };
       try {
         await body();
-        counts.passed += 1;
+        if (!hasChecks) counts.passed += 1;
+        else if (totalOf(counts) === totalOf(before)) throw new Error("the test has made no check");
       } catch (error) {
         if (error instanceof Skipped) {
           counts.skipped += 1;
@@ -56,6 +64,8 @@ export function suite(name: string): Suite {
         if (error.cause !== undefined) console.error(`\n"${title}" failed because of`, error.cause);
         throw error;
       }
+      const failed = counts.failed - before.failed;
+      if (failed > 0) throw new Error(`${failed} of its checks have failed: see "not ok" above`);
     });
   };
   const run = (): void => {
@@ -64,8 +74,11 @@ export function suite(name: string): Suite {
     if (tests === 0) throw new Error(`suite "${name}" has no tests`);
     inner.run();
   };
-  return Object.assign(add, { run });
+  const withChecks: Suite["withChecks"] = (title, body) => add(title, body, true);
+  return Object.assign(add, { withChecks, run });
 }
+
+const totalOf = ({ passed, failed, skipped }: Outcomes): number => passed + failed + skipped;
 
 /** Suites that were declared and never run. */
 export const forgottenSuites = (): number => declared;

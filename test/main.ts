@@ -133,8 +133,9 @@ process.on("exit", () => {
 });
 
 const jobs = Number(process.env["TEST_JOBS"] ?? Math.min(4, availableParallelism()));
-// The TiDB tests share one cluster.
-if (jobs >= 1 && claims === undefined && wanted.length === 0 && only !== "tidb" && !records) {
+// The TiDB tests share one cluster, and TiKV's clients share their builds.
+const isSerial = only === "tidb" || only === "tikv-clients" || records;
+if (jobs >= 1 && claims === undefined && wanted.length === 0 && !isSerial) {
   process.on("SIGTERM", () => process.exit(1));
   const totals = await runShards(
     process.argv.slice(1),

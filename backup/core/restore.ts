@@ -229,7 +229,10 @@ class Restore {
   async #change(batch: readonly Entry[], commitTs: Timestamp): Promise<void> {
     const [run, data, [{ cf }]] = [this.#run, this.#data, this.#request.chain];
     const options = { timeoutMs: run.timeoutMs, signal: run.stop };
-    if (!data.isRaw) return void (await commitEntries(new TxnClient(data.cluster), options, batch));
+    if (!data.isRaw) {
+      await commitEntries(new TxnClient(data.cluster), options, batch);
+      return;
+    }
     const gone = batch.filter(({ value }) => value === undefined).map(({ key }) => keyToBytes(key));
     await data.ingest(
       batch.filter(({ value }) => value !== undefined),

@@ -64,7 +64,9 @@ export function etcdKeys(address: string): Keys {
     async *watch(from) {
       const counts = new PassThrough({ objectMode: true });
       const stream = client.stream(etcd.WATCH_SERVICE.methods.Watch, {
-        message: ({ events }) => void (events.length > 0 && counts.write(events.length)),
+        message: ({ events }) => {
+          if (events.length > 0) counts.write(events.length);
+        },
         ended: ({ message }) => void counts.destroy(new Error(`etcd ends the watch: ${message}`)),
       });
       const value = etcd.WatchCreateRequest.make({

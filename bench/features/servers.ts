@@ -43,7 +43,9 @@ export const rutileSystem = (name: string, checkout: string, mode: Mode): System
       target: { type: "cluster", checkout, endpoints: cluster.endpoints },
       pids: nodes.map((node) => node.pid()!),
       // The data is not needed, and a store that is asked to stop first hands over its leaders.
-      stop: async () => void (await Promise.all(nodes.map((node) => node.kill()))),
+      stop: async () => {
+        await Promise.all(nodes.map((node) => node.kill()));
+      },
     };
   },
 });

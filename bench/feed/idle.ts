@@ -74,7 +74,9 @@ async function startWatches(client: TxnClient, count: number): Promise<() => Pro
       });
     await Promise.all([write(), ...all.map((events) => events.next())]);
     const ended = Promise.all(all.map((events) => events.next().then(() => events.return())));
-    batches.push(async () => void (await Promise.all([write(), ended])));
+    batches.push(async () => {
+      await Promise.all([write(), ended]);
+    });
   }
   return async () => {
     for (const stop of batches) await stop();

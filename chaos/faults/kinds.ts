@@ -16,8 +16,8 @@ export const GROUPS = Object.fromEntries(
 ) as unknown as Groups;
 
 /**
- * The kinds that all tested clients hide from a program, as `test/rig/tikv-clients/absorbed.ts`
- * shows.
+ * The kinds that all tested clients hide from a program, as
+ * `test/release/tikv-clients/absorbed.test.ts` shows.
  */
 export const ABSORBED: readonly Kind[] = ["split", "merge", "move", "new-leader", "hold"];
 

@@ -1,4 +1,4 @@
-/** Parses the `sim` command line. The commands are implemented in `sim/cli` and `sim/campaign`. */
+/** Parses the `sim` command line. The commands are implemented in `sim/frontends/`. */
 import { type Command, Option } from "commander";
 import { type Host, runMerge, runWeb } from "../../sim/frontends/commands.ts";
 import type { Scenario } from "../../sim/runs/scenario.ts";

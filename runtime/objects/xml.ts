@@ -12,7 +12,9 @@ export function elementsOf(xml: Buffer | string, name: string): string[] {
     onopentag: () => (text = ""),
     ontext: (chunk) => (text += chunk),
     oncdata: (chunk) => (text += chunk),
-    onclosetag: (closed) => void (closed === name && texts.push(text)),
+    onclosetag: (closed) => {
+      if (closed === name) texts.push(text);
+    },
   };
   Object.assign(parser, handlers).write(xml.toString());
   return texts;

@@ -1,4 +1,4 @@
-/** The options that a scenario supports. `npm run test:scenarios` runs it at their limits. */
+/** The options that a scenario supports. `npm test -- long/scenarios` runs it at their limits. */
 import type { Scenario, SupportedOptions } from "./scenario.ts";
 
 export const MAX_STORES = 9;

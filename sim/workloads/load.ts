@@ -57,7 +57,10 @@ export function startLoad(world: World, kind: LoadKind, users: number, operation
 }
 
 async function operate(api: BatchApi, kind: LoadKind, prefix: string): Promise<void> {
-  if (kind === "reads") return void (await api.get(prefix));
+  if (kind === "reads") {
+    await api.get(prefix);
+    return;
+  }
   if (kind === "writes") return api.put([prefix], valueBytes(1, 8));
   const keys = Array.from({ length: BULK_KEYS }, (_, i) => `${prefix}${i + 10}`);
   await api.put(keys, valueBytes(1, BULK_VALUE_BYTES));

@@ -3,8 +3,8 @@
  *
  * In a real outage every repeat loses its connection, until the client gives up: after 1.5 s for
  * Rust and Python, 20 s for `rutile/client`, and 40 or 80 s for client-go. The relay ends the
- * repeats sooner wherever the program then gets the same error. `test/rig/tikv-clients/outages.ts`
- * compares the two errors for each client.
+ * repeats sooner wherever the program then gets the same error.
+ * `test/release/tikv-clients/outages.test.ts` compares the two errors for each client.
  */
 import { OUTAGE_OUTLASTS_CALL } from "../../../client/core/calls/error-texts.ts";
 import * as errors from "../../../engine/protocol/gen/errorpb.ts";

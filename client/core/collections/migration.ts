@@ -162,7 +162,8 @@ async function build(
   const work = workOf(client, planned, options);
   for (let joins = 0; ; joins++)
     try {
-      return void (await buildIndex(client, layout.indexes.get(planned.name)!, given, provisional));
+      await buildIndex(client, layout.indexes.get(planned.name)!, given, provisional);
+      return;
     } catch (error) {
       if (joins === MAX_JOINS || !work.isOvertaken(error)) throw error;
       if ((await work.read()).stored === undefined) throw error;

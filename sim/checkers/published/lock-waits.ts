@@ -25,8 +25,10 @@ export function checkLockWaits(step: StoreStep): void {
     verify(step, "lock manager", cycleProblem(step));
   if (step.after.disk.failure !== undefined) return;
   const hasChanged = before.scheduler.waitQueues !== after.scheduler.waitQueues;
-  if (step.inputs.length > 1)
-    return void (hasChanged && unjudged(step, "lock manager", SEVERAL_INPUTS));
+  if (step.inputs.length > 1) {
+    if (hasChanged) unjudged(step, "lock manager", SEVERAL_INPUTS);
+    return;
+  }
   if (hasChanged) verify(step, "lock manager", waitersProblem(step));
   const [input] = step.inputs;
   if (input?.type !== "received" || input.message.type !== "detector" || !step.before.disk.opened)

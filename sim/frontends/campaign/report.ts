@@ -89,7 +89,7 @@ export interface Coverage {
   readonly checks: Readonly<Record<string, number>>;
   /** Key histories whose linearizability could not be decided. */
   readonly undecided: number;
-  /** Runs by `FEATURE/USE` (`cli/features.ts`). */
+  /** Runs by `FEATURE/USE` (`../batch/features.ts`). */
   readonly features: Readonly<Record<string, number>>;
   /** In how many runs each kind of fault was. */
   readonly faults: Readonly<Record<string, number>>;

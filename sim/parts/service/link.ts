@@ -80,7 +80,9 @@ export class Link {
   open(header: CallHeader, events: StreamEvents<unknown>): ClientStream<unknown> {
     const node = this.#node;
     let isHalfClosed = false;
-    const end = (status: Status): void => void (this.calls.delete(call) && events.ended(status));
+    const end = (status: Status): void => {
+      if (this.calls.delete(call)) events.ended(status);
+    };
     const call: SimulatedCall = new SimulatedCall(header, this, 0, node.handler, {
       message: (message) => {
         const parts = (message as Partial<BatchCommandsResponse>).responses;

@@ -167,6 +167,8 @@ export function servicePart(world: World): PartRun {
       checkAll();
       return [kind, `${text} (client ${index}, ${node.running.size} running)`];
     },
-    finish: async () => void (await settle(MEDIAN)),
+    finish: async () => {
+      await settle(MEDIAN);
+    },
   };
 }

@@ -88,7 +88,10 @@ export async function clear(user: User): Promise<void> {
   const { random, collection, layout, txn } = user;
   const bounds = drawBounds(random, IDS);
   const range = rangeOf(packed(collection), bounds);
-  if (below(random, 2) === 0) return void (await clearRecords(txn, layout, range, PATIENCE));
+  if (below(random, 2) === 0) {
+    await clearRecords(txn, layout, range, PATIENCE);
+    return;
+  }
   await inTransaction(user, async (t) => {
     const answer = await clearRecords(t, layout, range, TIMEOUT);
     return [{ type: "read", query: { bounds }, answer, writes: [] }];

@@ -1,6 +1,6 @@
 /** How CI and the release check judge their paths, installations, steps and simulations. */
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import * as assert from "uvu/assert";
 import { GROUPS, TIMEOUT_SECONDS } from "../../groups.ts";
@@ -95,7 +95,7 @@ test("a step reports its wall time and its CPU time", () => {
 
 test("a test file times out before its step does", () => {
   const timeoutIn = (text: string): string | undefined => /STEP_TIMEOUT:-(\d+)/.exec(text)?.[1];
-  const lines = (scriptOf("release") + scriptOf("outside")).split("\n");
+  const lines = ["release", "outside", "batches"].map(scriptOf).join("").split("\n");
   for (const group of GROUPS) {
     const command = group === "quick" ? "resumable npm test" : `main.js --${group}`;
     const line = lines.find((one) => one.includes(command));
@@ -156,9 +156,20 @@ test("both scripts stop at a failed npm test, and print the committed seed", () 
   }
 });
 
-test("the release check leaves out only the files that the batches run", () => {
-  assert.equal(scriptOf("release").match(/\S+ --(ci|release|long)\b/g), ["--seeds --release"]);
-  assert.match(scriptOf("batches"), "main.js --seeds --long");
+test("the release check runs every file of its groups, and the batches every long one", () => {
+  assert.not.match(scriptOf("release"), "--ci");
+  const filesOf = (group: string): string[] =>
+    globSync("**/*.test.ts", { cwd: new URL(`../../../../test/${group}/`, import.meta.url) });
+  const omitted = (script: string, group: string, files: readonly string[]): string[] => {
+    const lists = scriptOf(script).matchAll(
+      new RegExp(`main\\.js (?:--${group} |${group}/)(.*)`, "g"),
+    );
+    const parts = [...lists].flatMap(([, list]) => list!.split(" "));
+    return files.filter((file) => !parts.some((part) => file.replaceAll("\\", "/").includes(part)));
+  };
+  assert.equal(omitted("batches", "long", filesOf("long")), []);
+  const clients = ["tikv-clients", "release/tikv-clients"].flatMap(filesOf);
+  assert.equal(omitted("release", "tikv-clients", clients), []);
 });
 
 test("a resumed check repeats only the failed steps, and only on the same inputs", () => {
@@ -192,7 +203,8 @@ function withBatches(script: string): string[] {
   const stubs = `install_all() { touch "$work/installation"; SECONDS=\${BEGIN:-0}; }; PATH=$PWD:$PATH`;
   const node = `#!/bin/bash
     [[ $1 == dist/* ]] || exec "${process.execPath}" "$@"
-    echo "$*" >>ran; [[ $* != *scenarios*" 0/"* ]] || eval "$SLOW"; echo "1 passed, 0 failed"`;
+    echo "$* \${SCENARIO_SHARD:+--shard $SCENARIO_SHARD} $SCENARIO_SEEDS" >>ran
+    [[ $SCENARIO_SHARD != 0/* ]] || eval "$SLOW"; echo "1 passed, 0 failed"`;
   const { stdout } = bash(
     `cd "$work"; git init -q; cp -r "\${0%/*}" .ci; printf '.checks\\nran\\n' >.gitignore
      echo "$1" >>.ci/setup.sh; echo "$2" >node; chmod +x node
@@ -209,7 +221,7 @@ const RESUME = "to continue, run: npm run check -- batches --resume";
 test("the batches run every shard once, and SCENARIO_SEEDS lifts their limits", () => {
   const lines = withBatches("batches; cat ran");
   assert.is(lines[0], `${lines.length - 1} passed, 0 failed, 0 skipped`);
-  for (const command of ["scenarios/main.js --events", "planted/main.js --replay"]) {
+  for (const command of ["long/scenarios", "planted/main.js --replay"]) {
     const shards = lines
       .filter((line) => line.includes(command))
       .map((line) => /--shard (\S+)/.exec(line)![1]!);
@@ -218,7 +230,7 @@ test("the batches run every shard once, and SCENARIO_SEEDS lifts their limits", 
   }
   const more = withBatches("BEGIN=9000 SCENARIO_SEEDS=1..50 batches; grep scenarios ran");
   assert.is(more[0], lines[0]);
-  for (const line of more.slice(1)) assert.match(line, "main.js --seeds 1..50 --shard");
+  for (const line of more.slice(1)) assert.match(line, /long\/scenarios --shard \S+ 1\.\.50$/);
 });
 
 test("the batches fail at their limit, and resume unless a file that they read has changed", () => {
@@ -252,13 +264,16 @@ test("interrupted batches end their steps", () => {
 test("npm run check passes its arguments to the named check, and lists the names", () => {
   const check = (...args: string[]): ReturnType<typeof bash> =>
     bash(
-      `for name in npm bash; do ln -s /bin/echo "$work/$name"; done
+      `for name in npm bash node; do ln -s /bin/echo "$work/$name"; done
        PATH=$work:$PATH "$BASH" "\${0%/*}/check" "$@" 2>&1`,
       ...args,
     );
   assert.is(check("release", "--resume").stdout, ".ci/release --resume\n");
-  assert.is(check("wine", "raft/").stdout, "run test:wine -- raft/\n");
-  assert.is(check("slow").stdout, "test -- --slow\n");
+  assert.is(check("ci").stdout, ".ci/run\n");
+  assert.match(
+    check("wine", "raft/").stdout,
+    /^run -s build\n.* dist\/test\/tools\/wine\/main.js raft\/\n$/,
+  );
   for (const { status, stdout } of [check(), check("setup.sh")]) {
     assert.is(status, 2);
     assert.match(stdout, "ci release batches");

@@ -32,7 +32,8 @@ async function startOtherServer(): Promise<{ address: string; close: () => void 
     {
       unary(call: grpc.ServerUnaryCall<string, string>, answer: grpc.sendUnaryData<string>) {
         if (call.request === "never") return;
-        if (call.request === "fail") answer({ code: 9, details: "Zürich 100%" });
+        if (call.request === "fail")
+          answer({ code: grpc.status.FAILED_PRECONDITION, details: "Zürich 100%" });
         else answer(null, call.request.toUpperCase());
       },
       chat(call: grpc.ServerDuplexStream<string, string>) {

@@ -75,7 +75,9 @@ test("a reply may reach its bound, and fails one byte beyond it", () =>
 
 test("both kinds of timeout end a request, before and after its reply has begun", () =>
   withServer(
-    (request, response) => void (request.url === "/begun" && response.write("x")),
+    (request, response) => {
+      if (request.url === "/begun") response.write("x");
+    },
     async (origin) => {
       for (const path of ["/", "/begun"]) {
         for (const limit of [{ timeoutMs: 50 }, { idleMs: 50 }]) {

@@ -35,7 +35,7 @@ interface Setting {
 
 async function withRunner(
   body: (setting: Setting) => Promise<void>,
-  worker: string = "./job-worker.js",
+  worker: string = "job-worker.js",
 ): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-jobs-"));
   const opened = openDisk(directory);
@@ -46,7 +46,7 @@ async function withRunner(
   const runner = new JobRunner({
     disk: opened.disk,
     code: countingCode,
-    worker: new URL(worker, import.meta.url),
+    worker: new URL(`../../rig/runtime/${worker}`, import.meta.url),
     ended: (outcome) => waiting.get(outcome.ticket)?.(outcome),
     failed: (error) => errors.push(error),
     logger: {
@@ -237,6 +237,6 @@ test("a store's compactions run where setpriority is refused", () =>
   withRunner(async ({ run, said }) => {
     assert.is((await run(compaction(7, 1000, 1000))).type, "job_done");
     assert.equal(said, []);
-  }, "./refused-priority-worker.js"));
+  }, "refused-priority-worker.js"));
 
 test.run();

@@ -20,7 +20,7 @@ const directory = mkdtempSync(join(tmpdir(), "rutile-operator-"));
 afterRun(() => rmSync(directory, { recursive: true }));
 
 const urlOf = (module: string): string =>
-  JSON.stringify(new URL(`../../../runtime/${module}.js`, import.meta.url).href);
+  JSON.stringify(new URL(`../../../${module}.js`, import.meta.url).href);
 
 function runNode(code: string, ...flags: string[]): { status: number | null; output: string } {
   const path = join(directory, "main.mjs");
@@ -106,7 +106,7 @@ test("a plugin worker keeps its heap limit when the store's heap is raised", () 
   const heapMib = "(await import('node:v8')).getHeapStatistics().heap_size_limit / 2 ** 20";
   writeFileSync(plugin, `export const run = () => ""; throw new Error("worker " + ${heapMib});`);
   const { output } = runNode(
-    `const { PluginWorker } = await import(${urlOf("plugins/plugin-worker")});
+    `const { PluginWorker } = await import(${urlOf("server/plugins/plugin-worker")});
     const files = new Map([["heap", ${JSON.stringify(plugin)}]]);
     const worker = new PluginWorker(files, { heapBytes: 64 << 20 });
     await worker.ready.catch((e) => console.log(e.message));

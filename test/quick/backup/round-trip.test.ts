@@ -90,8 +90,8 @@ test("the full and the incremental backup of releases 0.2.0 to 0.5.0 are restore
 
 test("the golden backups of format 1 are restored", async () => {
   const [, raw] = await Promise.all([
-    v1.restore(await golden("incremental")),
-    v2.restore(await golden("raw")),
+    golden("incremental").then((backup) => v1.restore(backup)),
+    golden("raw").then((backup) => v2.restore(backup)),
   ]);
   assert.equal(await v1.read(""), [
     "\0\xff=\xfe\0",

@@ -151,7 +151,9 @@ test("reads of written keys need no validation, and commit in one phase", () =>
     const modes: string[] = [];
     const logged = cluster.clientOf({
       ...ports,
-      log: (event) => void (event.message === "committed" && modes.push(event.how)),
+      log: (event) => {
+        if (event.message === "committed") modes.push(event.how);
+      },
     });
     for (const options of KINDS) {
       await logged.transaction(async (t) => t.put("r/b", text(await t.get("r/b"))), options);

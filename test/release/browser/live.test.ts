@@ -34,7 +34,7 @@ async function leader(page: Page): Promise<string> {
 async function address(page: Page): Promise<string> {
   for (let last = ""; ;) {
     await page.waitForTimeout(1200);
-    const now = (await page.evaluate("location.hash")) as string;
+    const now = await page.evaluate<string>("location.hash");
     if (now === last) return now;
     last = now;
   }

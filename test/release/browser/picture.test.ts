@@ -139,7 +139,7 @@ played("a click on a message tells its fate; on a lane, the state of its node", 
   if (box === null) return;
   // Sent in the middle of the window by store 2; the line of a lane is half way down.
   const middle = 92 + (box.width - 92) / 2;
-  const lane = (await page.evaluate("document.querySelector('#stage').clientHeight")) as number;
+  const lane = await page.evaluate<number>("document.querySelector('#stage').clientHeight");
   const stretch = Math.min(2.2, (lane - 94) / (3 * 74 + 46));
   const y = 54 + 1.5 * 74 * stretch;
   await page.mouse.click(box.x + middle + 1, box.y + y - 3);

@@ -22,7 +22,9 @@ test("large values are written up to the store's limit and read in pages", async
   const cluster = await startSmallCluster({ tikv: { "raftstore.raft-entry-max-size": 16 * MIB } });
   const backoffs: string[] = [];
   const options = {
-    log: (event: object) => void ("class" in event && backoffs.push(String(event.class))),
+    log: (event: object) => {
+      if ("class" in event) backoffs.push(String(event.class));
+    },
   };
   const [raw, txn] = [connectRaw(cluster.pd, options), connectTxn(cluster.pd, options)];
   try {

@@ -69,7 +69,7 @@ const onSmallDisk = (file: string, expected: string): ReturnType<typeof inDirect
   inDirectory((directory) => {
     const disk = join(directory, "disk");
     mkdirSync(disk);
-    const script = fileURLToPath(new URL(file, import.meta.url));
+    const script = fileURLToPath(new URL(`../../rig/cluster/${file}`, import.meta.url));
     const command = 'mount -t tmpfs -o size=220m tmpfs "$2" && exec "$0" "$1" "$2" "$3"';
     const args = [...CONTAINER, "sh", "-c", command, process.execPath, script, disk, directory];
     const { stdout, stderr } = spawnSync("unshare", args, {

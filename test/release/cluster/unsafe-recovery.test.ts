@@ -123,7 +123,8 @@ const recover = (commandsFor: (pd: Node) => Commands): Promise<void> =>
       assert.match(stores[1]!.output, "was removed from the cluster");
       for (const key of keys) await client.put(key, "new");
       await stores[0]!.kill();
-      await Promise.all([stores[0]!.launch(), (await nodes.store("d", [pd], FAST_STORE)).launch()]);
+      const added = await nodes.store("d", [pd], FAST_STORE);
+      await Promise.all([stores[0]!.launch(), added.launch()]);
       await untilVoters(pd, [2, 1, 1]);
       assert.equal(await values(), ["new", "new", "new"]);
     } finally {

@@ -53,7 +53,7 @@ export async function inChromium(smokes: readonly Smoke[]): Promise<Place | unde
   const text = readFileSync(WORKER, "utf8");
   const prove = async (requests: readonly Proving[]): Promise<readonly Proved[]> => {
     const told = JSON.stringify({ text, requests, count: SIDE_BY_SIDE });
-    return (await page.evaluate(`(${PROVE})(${told})`)) as readonly Proved[];
+    return await page.evaluate<readonly Proved[]>(`(${PROVE})(${told})`);
   };
   return {
     name: `in Chromium ${browser.version()}`,

@@ -1,4 +1,6 @@
-/** Which runs `npm run test:scenarios` makes of a scenario. They do not depend on the machine. */
+/**
+ * Which runs `npm test -- long/scenarios` makes of a scenario. They do not depend on the machine.
+ */
 import type { Summary } from "../../../sim/frontends/batch/summary.ts";
 import type { Seeds } from "../../../sim/frontends/campaign/plan.ts";
 import type { Scenario } from "../../../sim/runs/scenario.ts";

@@ -1,5 +1,5 @@
 /**
- * The servers of `npm run test:tidb`. Each starts when a test first needs it and serves all test
+ * The servers of `npm test -- --tidb`. Each starts when a test first needs it and serves all test
  * files. `TIDB_SERVER` is the path of `tidb-server`; without it the tests are skipped. With
  * `TIDB_PORT` or `UNISTORE_PORT`, sessions use a TiDB that already runs on that loopback port.
  */

@@ -11,7 +11,7 @@ import { encodeKey } from "../../../engine/mvcc/keys.ts";
 import { leaderOf } from "./cluster.ts";
 import type { Cluster } from "./cluster.ts";
 import type { RealClient } from "./real-client.ts";
-import type { Tally } from "./tally.ts";
+import type { Tally } from "../runner/tally.ts";
 import { startTransfers } from "./write-stream.ts";
 
 const exec = promisify(execFile);

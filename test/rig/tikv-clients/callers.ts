@@ -1,8 +1,8 @@
 /** Each sort of call of each tested client, by a title such as `raw get`. No call is retried. */
 import { type ClientError, connectRaw, connectTxn } from "../../../client/index.ts";
 import { Program } from "./chaos/program.ts";
-import { findClients, type RealClient } from "./real-client.ts";
-import type { Tally } from "./tally.ts";
+import type { RealClient } from "./real-client.ts";
+import { isSelected, selectedClients } from "./selection.ts";
 
 /** Makes a call on a key, and returns what the program is told, as `chaos/program.ts` has it. */
 export type Call = (key: string) => Promise<string>;
@@ -19,21 +19,14 @@ export interface Tested {
 }
 
 /** `wanted` has parts of names. Without any, all clients are wanted. */
-export async function testedClients(wanted: readonly string[], tally: Tally): Promise<Tested[]> {
-  const isWanted = (name: string): boolean =>
-    wanted.length === 0 || wanted.some((part) => name.includes(part));
+export async function testedClients(): Promise<Tested[]> {
   const own: Tested = { name: "rutile/client", language: "JavaScript", connect: rutileCaller };
-  const tested = isWanted(own.name) ? [own] : [];
-  for (const one of await findClients(isWanted)) {
-    if ("missing" in one) tally.skipped(one.name, one.missing);
-    else
-      tested.push({
-        name: one.name,
-        language: one.client.language,
-        connect: (pd) => callerOf(one.client, pd),
-      });
-  }
-  return tested;
+  const others = (await selectedClients()).map((client): Tested => ({
+    name: client.name,
+    language: client.language,
+    connect: (pd) => callerOf(client, pd),
+  }));
+  return isSelected(own.name) ? [own, ...others] : others;
 }
 
 async function callerOf(client: RealClient, pd: string): Promise<Caller> {

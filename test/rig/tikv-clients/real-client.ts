@@ -108,7 +108,7 @@ async function rustClient(name: string, folder: string, program: string): Promis
   const begun = performance.now();
   const cache = process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache");
   const target = process.env["CARGO_TARGET_DIR"] ?? join(cache, "rutile", "cargo-target");
-  const directory = join(root, "test", "clients", folder);
+  const directory = join(root, "test/rig/tikv-clients", folder);
   await exec("cargo", ["build", "--quiet", "--locked"], {
     cwd: directory,
     env: { ...process.env, CARGO_TARGET_DIR: target },
@@ -136,7 +136,7 @@ async function pythonClient(name: string): Promise<Found> {
   const python = await installPython();
   if (typeof python !== "string") return { name, ...python };
   // -B keeps compiled modules out of the repository.
-  const args = ["-B", join(root, "test", "clients", "python", "client.py")];
+  const args = ["-B", join(root, "test/rig/tikv-clients", "python", "client.py")];
   return {
     name,
     client: {
@@ -177,7 +177,7 @@ export const NO_JAVA: string = `no JDK ${JAVA_RELEASE} with Maven on this machin
 /** Returns the options of `java` that run the project in `folder`; undefined without Java. */
 export async function buildJava(folder: string): Promise<string[] | undefined> {
   if (!(await hasJava())) return undefined;
-  const directory = join(root, "test", "clients", folder);
+  const directory = join(root, "test/rig/tikv-clients", folder);
   await exec("mvn", ["--quiet", "--batch-mode", "compile"], {
     cwd: directory,
     env: { ...process.env, MAVEN_OPTS: [process.env["MAVEN_OPTS"] ?? "", ...QUICK_JVM].join(" ") },

@@ -18,7 +18,9 @@ import { runSmoke, SMOKES } from "../../rig/sim/smoke.ts";
 
 const test = suite("sim/determinism");
 
-/** Each kind of client, and a part. `npm run test:nodes` compares all smoke seeds. */
+/**
+ * Each kind of client, and a part. `npm test -- outside/node-versions` compares all smoke seeds.
+ */
 const NAMES = ["crash-storm", "isolation", "mvcc-storage"];
 const SAMPLE = SMOKES.filter(({ scenario }) => NAMES.includes(scenario.name));
 

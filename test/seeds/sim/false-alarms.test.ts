@@ -137,9 +137,9 @@ test("the check of disk space allows for the long bounds of tables, but not for 
   const { world } = simulated;
   const store = world.stores[0]!;
   const write = (act: (raw: RawClient) => Promise<unknown>) =>
-    simulated.run(
-      async (_, ports) => void (await act(new RawClient(simulated.rawClusterOf(ports)))),
-    );
+    simulated.run(async (_, ports) => {
+      await act(new RawClient(simulated.rawClusterOf(ports)));
+    });
   const keys = ["a", "b", "c", "d", "e", "f", "g", "h"].map((first) => first + noise(first, 8000));
   for (const key of keys) await write((raw) => raw.put(key, "v"));
   await runUntil(world, world.timeUs + 120_000_000);

@@ -128,7 +128,9 @@ for (const way of ["log", "snapshot"]) {
     const follower = mergeWithoutFollower(cluster);
     if (way === "snapshot") compactLog(cluster);
     const disks: SimulatedDisk[] = [];
-    cluster.beforeOperation = (node) => void (node === follower && disks.push(node.disk.clone()));
+    cluster.beforeOperation = (node) => {
+      if (node === follower) disks.push(node.disk.clone());
+    };
     let chunks = 0;
     follower.misses = ({ type }) => {
       if (type === "snapshot_chunk") chunks += 1;

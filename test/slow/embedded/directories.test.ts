@@ -171,7 +171,7 @@ test("a shared database is where the system resolves its path, also after a link
 test("an idle database makes at most 11 blocking calls a second", () => {
   needsLinux("/proc");
   // In this process, the calls of other tests' databases would count too.
-  const program = join(import.meta.dirname, "idle-process.js");
+  const program = join(import.meta.dirname, "../../rig/embedded/idle-process.js");
   const perSecond = Number(execFileSync(process.execPath, [program, scratch()]));
   assert.ok(perSecond > 0 && perSecond <= 11, `${perSecond} calls a second`);
 });

@@ -33,7 +33,7 @@ async function callsOf(work: () => Promise<unknown>): Promise<string[]> {
   for (const [name, original] of originals)
     Reflect.set(prototype, name, function (this: unknown, ...given: [string, { method: string }]) {
       methods.push(given[1].method);
-      return Reflect.apply(original, this, given) as unknown;
+      return Reflect.apply(original, this, given);
     });
   await work().finally(() => originals.forEach((one) => Reflect.set(prototype, ...one)));
   return methods;

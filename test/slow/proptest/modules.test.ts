@@ -34,7 +34,12 @@ test("modules, packages and globals last from the start of a process until its c
     await server;
     return seen;
   };
-  const options = { ...SMALL, setup: async (sim: Simulation) => void (await count(sim)) };
+  const options = {
+    ...SMALL,
+    setup: async (sim: Simulation) => {
+      await count(sim);
+    },
+  };
   const first = await simulate(program, options);
   assert.equal(first.value, ["222", "111", "111", "111", "222", "111", "222"]);
   assert.equal(await simulate(program, options), first);

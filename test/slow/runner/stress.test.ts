@@ -6,7 +6,7 @@ import { suite } from "../../harness.ts";
 const test = suite("the stress command");
 
 function stress(args: string, TEST_TITLE = "") {
-  const main = fileURLToPath(new URL("../../stress.js", import.meta.url));
+  const main = fileURLToPath(new URL("../../tools/stress/main.js", import.meta.url));
   const options = { env: { ...process.env, TEST_TITLE }, encoding: "utf8" } as const;
   const run = spawnSync(process.execPath, [main, ...args.split(" ")], options);
   return `${run.status} ${run.stdout}${run.stderr}`;

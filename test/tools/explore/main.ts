@@ -1,4 +1,4 @@
-/** `npm run explore -- [--bug ID] [SPACE...]` explores the named spaces, or all of them. */
+/** `npm run check -- explore [--bug ID] [SPACE...]` explores the named spaces, or all of them. */
 import { parseArgs } from "node:util";
 import { LARGE, SMALL } from "./spaces.ts";
 

@@ -1,6 +1,6 @@
 /**
  * Mutants that cannot give a wrong answer, lose data or stall, with the reason. No sample has them.
- * The key is the name that `npm run mutate -- --list` prints.
+ * The key is the name that `npm run check -- mutation --list` prints.
  */
 import { readFileSync } from "node:fs";
 

@@ -1,4 +1,7 @@
-/** `npm run mutate`: measures how many random mutants of the engine the simulator catches. */
+/**
+ * `npm run check -- mutation`: measures how many random mutants of the engine the simulator
+ * catches.
+ */
 import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -114,7 +117,7 @@ async function mutate(places: readonly string[], options: Options): Promise<void
   }
 }
 
-const program = commandLine("npm run mutate --")
+const program = commandLine("npm run check -- mutation")
   .description("Removes guards and their terms from the engine, and hunts them in the simulator.")
   .argument("[places...]", "sample only these folders, files, or FILE:LINE[:COLUMN]")
   .option("--since <commit>", "sample only the lines that have changed since then")

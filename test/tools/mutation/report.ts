@@ -1,4 +1,4 @@
-/** What `npm run mutate` prints. */
+/** What `npm run check -- mutation` prints. */
 import { displayName } from "../../../sim/base/labels.ts";
 import type { Site } from "./sites.ts";
 import { CLASSES, type Result } from "./survey.ts";

@@ -1,7 +1,7 @@
 /**
  * `node dist/test/tools/planted/yields.js [JOURNAL...]`: writes `scenarios/yields.ts` from the kept
- * schedules and `test/tools/mutation/catches.json`. Journals of `npm run mutate` first replace the
- * latter.
+ * schedules and `test/tools/mutation/catches.json`. Journals of `npm run check -- mutation` first
+ * replace the latter.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

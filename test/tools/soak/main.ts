@@ -1,5 +1,6 @@
 /**
- * `npm run soak`: starts `run.ts` in namespaces of its own, and keeps its directory if it fails.
+ * `npm run check -- soak`: starts `run.ts` in namespaces of its own, and keeps its directory if it
+ * fails.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -10,7 +11,7 @@ import { fileURLToPath } from "node:url";
 import { Option } from "commander";
 import { commandLine, statusOf } from "../../../cli/common/command-line.ts";
 import { whole } from "../../../cli/common/numbers.ts";
-import { createTally } from "../../rig/tikv-clients/tally.ts";
+import { createTally } from "../../rig/runner/tally.ts";
 import { ISOLATION_NEEDS, isolatedEnv, UNSHARE } from "../../rig/cluster/namespaces/isolate.ts";
 import { soakWithoutRestarts } from "./uptime.ts";
 
@@ -25,7 +26,7 @@ interface Options {
 const MIN_UPTIME_MINUTES = 40;
 const RUN = fileURLToPath(new URL("run.js", import.meta.url));
 
-const program = commandLine("npm run soak --")
+const program = commandLine("npm run check -- soak")
   .description("Runs all features together on real processes under faults, and checks the results.")
   .option(
     "--minutes <n>",

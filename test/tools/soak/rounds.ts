@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { composeTimestamp, physicalOf, Timestamp } from "../../../engine/base/timestamp.ts";
 import type { TxnClient } from "../../../client/index.ts";
 import { describeTransaction } from "../../rig/histories/history.ts";
-import type { Tally } from "../../rig/tikv-clients/tally.ts";
+import type { Tally } from "../../rig/runner/tally.ts";
 import { HOSTS, STORES } from "../../rig/cluster/partitions/cluster.ts";
 import { type Batch, batchesOf } from "./batches.ts";
 import { checkStoreExits, findPlainValues, missingKinds } from "./checks.ts";

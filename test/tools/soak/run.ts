@@ -4,7 +4,7 @@
  */
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { createTally } from "../../rig/tikv-clients/tally.ts";
+import { createTally } from "../../rig/runner/tally.ts";
 import { HOSTS } from "../../rig/cluster/partitions/cluster.ts";
 import { startSeaweed, weedProgram } from "../../rig/cluster/seaweed.ts";
 import { cleanUp } from "../../harness.ts";

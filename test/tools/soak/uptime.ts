@@ -13,7 +13,7 @@ import { residentMemory } from "../../../bench/storage/resources.ts";
 import { Key } from "../../../engine/base/bytes.ts";
 import { connectTxn, type TxnClient } from "../../../client/index.ts";
 import { type Cluster, withCluster } from "../../rig/tikv-clients/cluster.ts";
-import type { Tally } from "../../rig/tikv-clients/tally.ts";
+import type { Tally } from "../../rig/runner/tally.ts";
 import { PATIENCE_MS, PATIENT } from "./cluster.ts";
 import { judge, LIMITS, MINUTES_PER_DAY, type Sample } from "./growth.ts";
 import { HeapProbes, liveBytes } from "./live-heap.ts";

@@ -157,7 +157,7 @@ test("a seed that fails without a mutant catches none", async () => {
 });
 
 function printed(script: string, ...args: string[]): string {
-  const main = fileURLToPath(new URL(script, import.meta.url));
+  const main = fileURLToPath(new URL(`../../../tools/${script}`, import.meta.url));
   const { status, stdout, stderr } = spawnSync(process.execPath, [main, ...args], {
     encoding: "utf8",
   });
@@ -169,7 +169,7 @@ test("the command applies a mutant at load time, and the simulator catches it", 
   const { place } = sitesOf(file, readFileSync(join(root, file), "utf8")).find(({ name }) =>
     name.endsWith(`onTick: draft.role !== "leader"`),
   )!;
-  const output = printed("main.js", place, "--budget", "60", "--scenario", "steady-reads");
+  const output = printed("mutation/main.js", place, "--budget", "60", "--scenario", "steady-reads");
   assert.match(output, /Caught 1 of 1.*status 0$/s);
 });
 
@@ -182,7 +182,7 @@ test("a blind hunt refuses an edit that does not compile", () => {
     replace: "return lveel >=",
   };
   writeFileSync(file, JSON.stringify({ bugs: [{ id: "typo", edits: [edit] }] }));
-  const output = printed("../planted/blind.js", file, "1");
+  const output = printed("planted/blind.js", file, "1");
   rmSync(directory, { recursive: true });
   assert.match(output, /^error: typo: does not compile.*lveel.*status 2$/s);
 });

@@ -1,6 +1,7 @@
 /**
- * `npm run stress -- PATH...` repeats test files beside threads that keep the cores busy, to find
- * tests that depend on timing. It stops at the first failure, and prints the output of that run.
+ * `npm run check -- stress PATH...` repeats test files beside threads that keep the cores busy, to
+ * find tests that depend on timing. It stops at the first failure, and prints the output of that
+ * run.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -9,9 +10,9 @@ import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
 import { Command, InvalidArgumentError } from "commander";
-import { createTally } from "./rig/tikv-clients/tally.ts";
+import { createTally } from "../../rig/runner/tally.ts";
 
-const MAIN = fileURLToPath(new URL("main.js", import.meta.url));
+const MAIN = fileURLToPath(new URL("../../main.js", import.meta.url));
 
 const between =
   (least: number, most: number) =>
@@ -21,7 +22,7 @@ const between =
     throw new InvalidArgumentError(`It must be a whole number from ${least} to ${most}.`);
   };
 
-const command = new Command("npm run stress --")
+const command = new Command("npm run check -- stress")
   .argument("<paths...>", "run the test files whose path contains one of these")
   .option("--runs <n>", "how often to run them", between(1, 100_000), 20)
   .option("--load <n>", "the number of busy threads", between(0, 256), availableParallelism())

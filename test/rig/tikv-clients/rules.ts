@@ -2,8 +2,7 @@
  * The official clients against three store processes and a placement driver: every raw operation,
  * then a stream of writes through which the leader's process, and after it every process, is
  * killed; on a cluster of its own, as raw and transactional keys do not mix, every rule of
- * transactions, and the bank, if the client has it, that is treated no better. A client whose
- * toolchain is missing is skipped by name. Arguments select clients by part of name.
+ * transactions, and the bank, if the client has it, that is treated no better.
  */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
@@ -14,41 +13,30 @@ import { SecurePlayground } from "../cluster/secure-playground.ts";
 import { runBank } from "./bank.ts";
 import { leaderOf, withCluster } from "./cluster.ts";
 import type { Cluster } from "./cluster.ts";
-import { buildJava, findClients, NO_JAVA } from "./real-client.ts";
+import { buildJava, NO_JAVA } from "./real-client.ts";
 import type { RealClient } from "./real-client.ts";
-import { createTally } from "./tally.ts";
+import { tally } from "../../harness.ts";
 import { startWrites } from "./write-stream.ts";
 import { followWithJava } from "./change-feed.ts";
 
 const exec = promisify(execFile);
-const tally = createTally();
 /** An election, the client's back-off, and a slow machine. */
 const patienceMs = 60_000;
-const wanted = process.argv.slice(2);
-const isWanted = (name: string): boolean =>
-  wanted.length === 0 || wanted.some((part) => name.includes(part));
 /** Where regions begin for the rules, which look at both sides of "m", and for the bank. */
 const BOUNDS = ["bank/1", "bank/2", "bank/3", "rust/m"].map(Key);
 
-for (const found of await findClients(isWanted)) {
-  if ("missing" in found) {
-    tally.skipped(found.name, found.missing);
-    continue;
-  }
+export async function checkRules(client: RealClient): Promise<void> {
   try {
-    await runRaw(found.client);
-    if (found.client.transactions !== "none") await runTransactional(found.client);
-    if (found.client.keyspaces === true) await runKeyspaces(found.client);
-    if (found.client.keyspaces === true) await runPermissions(found.client);
+    await runRaw(client);
+    if (client.transactions !== "none") await runTransactional(client);
+    if (client.keyspaces === true) await runKeyspaces(client);
+    if (client.keyspaces === true) await runPermissions(client);
   } catch (error) {
-    tally.failed(found.name, error);
+    tally.failed(client.name, error);
   }
 }
-await runChangeFeed("CDC client of tikv-client-java 3.2.0");
-tally.end();
 
-async function runChangeFeed(name: string): Promise<void> {
-  if (!isWanted(name)) return;
+export async function checkChangeFeed(name: string): Promise<void> {
   const options = await buildJava("java-cdc");
   if (options === undefined) return tally.skipped(name, NO_JAVA);
   await tally.check(`${name}: gets every commit of its range, before its resolved ts`, () =>

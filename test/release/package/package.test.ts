@@ -1,7 +1,7 @@
 /**
  * The packed package in a project of its own. Under each test runner a simulation runs, and what is
  * not simulated is named by its line; the programs of the guide pass TypeScript; `rutile/embedded`
- * and the example work. Needs the registry of npm. Arguments select checks by part of name.
+ * and the example work. Needs the registry of npm.
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -19,12 +19,12 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { createTally } from "../tikv-clients/tally.ts";
+import { afterRun, suite } from "../../harness.ts";
 import { withNodes } from "../../../bench/cluster/nodes.ts";
-import { checkLocalServer, checkReloads } from "./dev-server.ts";
-import { checkFastCheck, FAST_CHECK_VERSIONS } from "./fast-check.ts";
-import { checkInstall, NPM_VERSIONS } from "./install.ts";
-import { checkNext, checkNextOnCluster } from "./next.ts";
+import { checkLocalServer, checkReloads } from "../../rig/package/dev-server.ts";
+import { checkFastCheck, FAST_CHECK_VERSIONS } from "../../rig/package/fast-check.ts";
+import { checkInstall, NPM_VERSIONS } from "../../rig/package/install.ts";
+import { checkNext, checkNextOnCluster } from "../../rig/package/next.ts";
 
 const exec = promisify(execFile);
 const root = fileURLToPath(new URL("../../../../", import.meta.url));
@@ -177,45 +177,39 @@ const smoke = defineScenario({ duration: "1s", workload: { clients: 1, operation
 export { smoke as default };
 `;
 
-const tally = createTally();
-const wanted = process.argv.slice(2);
-const project = mkdtempSync(join(tmpdir(), "rutile-runners-"));
-try {
-  for (const version of NPM_VERSIONS) {
-    await check(`npm ${version} installs the command, also after an interruption`, () =>
-      checkInstall(root, join(project, `npm-${version}`), version),
-    );
-  }
-  const tarball = await install();
-  await check("the package is small, and has its examples and each module once", checkFiles);
-  await check("the package passes publint and attw", () => checkManifest(tarball));
-  await check("the package's command runs scenario files, campaigns and pages", checkCommand);
-  await check("the programs of docs/simulate/testing.md pass TypeScript", checkGuide);
-  for (const runner of RUNNERS) await check(`simulations run in ${runner.name}`, () => run(runner));
-  await check("rutile/embedded has strict types, and runs from both module systems", checkEmbedded);
-  await check("an embedded database survives Vite's reloads", () => checkReloads(project));
-  await check("Vite's application moves to servers and back", () => checkLocalServer(project));
-  await check("Next.js runs embedded", () => checkNext(project));
-  await check("Next.js runs on a cluster", () => checkNextOnCluster(project, join(project, CLI)));
-  await check("the example runs embedded, on a cluster and simulated", runExample);
-  await check("the example's property fails only with snapshot isolation", testExample);
-  await check("MSW and nock answer a simulated fetch and node:http", checkMocks);
-  await check("the wallet's property passes, and fails without the idempotency key", testWallet);
-  // These must be last, because they replace the project's fast-check.
-  for (const version of FAST_CHECK_VERSIONS)
-    await check(`fast-check ${version} has matching types, and shrinks a bug`, () =>
-      checkFastCheck(project, version, node),
-    );
-} catch (error) {
-  tally.failed("the package is installed", error);
-} finally {
-  rmSync(project, { recursive: true });
-}
-tally.end();
+const test = suite("the packed package");
 
-async function check(name: string, body: () => Promise<void>): Promise<void> {
-  if (wanted.length === 0 || wanted.some((part) => name.includes(part)))
-    await tally.check(name, body);
+const project = mkdtempSync(join(tmpdir(), "rutile-package-"));
+afterRun(() => rmSync(project, { recursive: true }));
+let installation: Promise<string> | undefined;
+
+for (const version of NPM_VERSIONS) {
+  test(`npm ${version} installs the command, also after an interruption`, () =>
+    checkInstall(root, join(project, `npm-${version}`), version));
+}
+check("the package is small, and has its examples and each module once", checkFiles);
+check("the package passes publint and attw", checkManifest);
+check("the package's command runs scenario files, campaigns and pages", checkCommand);
+check("the programs of docs/simulate/testing.md pass TypeScript", checkGuide);
+for (const runner of RUNNERS) check(`simulations run in ${runner.name}`, () => run(runner));
+check("rutile/embedded has strict types, and runs from both module systems", checkEmbedded);
+check("an embedded database survives Vite's reloads", () => checkReloads(project));
+check("Vite's application moves to servers and back", () => checkLocalServer(project));
+check("Next.js runs embedded", () => checkNext(project));
+check("Next.js runs on a cluster", () => checkNextOnCluster(project, join(project, CLI)));
+check("the example runs embedded, on a cluster and simulated", runExample);
+check("the example's property fails only with snapshot isolation", testExample);
+check("MSW and nock answer a simulated fetch and node:http", checkMocks);
+check("the wallet's property passes, and fails without the idempotency key", testWallet);
+// These must be last, because they replace the project's fast-check.
+for (const version of FAST_CHECK_VERSIONS)
+  check(`fast-check ${version} has matching types, and shrinks a bug`, () =>
+    checkFastCheck(project, version, node),
+  );
+
+/** Declares a test of the project, in which the package is installed once. */
+function check(title: string, body: (tarball: string) => Promise<void>): void {
+  test(title, async () => body(await (installation ??= install())));
 }
 
 /** Installs the package as it is built, and resolves to its file. */
@@ -377,3 +371,5 @@ async function node(...args: readonly string[]): Promise<string> {
     throw new Error(`${stdout.slice(-3000)}${stderr.slice(-3000)}`, { cause: error });
   }
 }
+
+test.run();

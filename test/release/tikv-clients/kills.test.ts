@@ -9,17 +9,16 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { Option } from "commander";
 import seedrandom from "seedrandom";
-import { commandLine, statusOf } from "../../../cli/common/command-line.ts";
-import { whole } from "../../../cli/common/numbers.ts";
-import { withCluster } from "./cluster.ts";
-import type { Cluster, Node } from "./cluster.ts";
-import { goClient } from "./real-client.ts";
-import type { RealClient } from "./real-client.ts";
-import { createTally } from "./tally.ts";
-import { startWrites } from "./write-stream.ts";
-import type { WriteStream } from "./write-stream.ts";
+import { withCluster } from "../../rig/tikv-clients/cluster.ts";
+import type { Cluster, Node } from "../../rig/tikv-clients/cluster.ts";
+import { goClient } from "../../rig/tikv-clients/real-client.ts";
+import type { RealClient } from "../../rig/tikv-clients/real-client.ts";
+import { skip, suite } from "../../harness.ts";
+import { SEED } from "../../rig/runner/seed.ts";
+import { numberFrom } from "../../rig/runner/variables.ts";
+import { startWrites } from "../../rig/tikv-clients/write-stream.ts";
+import type { WriteStream } from "../../rig/tikv-clients/write-stream.ts";
 
 const exec = promisify(execFile);
 const patienceMs = 90_000;
@@ -44,55 +43,27 @@ purge-threshold = "1MiB"
 raft-log-gc-count-limit = 500
 `;
 
-interface Options {
-  readonly restarts: number;
-  readonly every: number;
-  readonly seed: string;
-  readonly pds: string;
-}
+const test = suite("TiKV's clients: repeated kills");
 
-const program = commandLine("npm run test:kill --")
-  .description("Kills servers at random under a stream of writes, none of which may be lost.")
-  .option("--restarts <n>", "go on until so many processes were restarted", whole(1), 20)
-  .option("--every <n>", "in every so many-th round writes must go on first", whole(1), 1)
-  .addOption(
-    new Option("--seed <text>", "draws the victims (times stay real)").default(
-      String(Date.now()),
-      "the time",
-    ),
-  )
-  .addOption(new Option("--pds <n>", "placement drivers").choices(["1", "3"]).default("1"))
-  .action(run);
-const wrong = await statusOf(program.parseAsync());
-if (wrong > 0) process.exitCode = wrong;
+const restarts = numberFrom("KILL_RESTARTS", 30);
+/** Writes must go on after every so many rounds. */
+const every = numberFrom("KILL_EVERY", 3);
+const pds = numberFrom("KILL_PDS", 1) > 1 ? 3 : 1;
 
-async function run(options: Options): Promise<void> {
-  const tally = createTally();
+test(`${restarts} restarts after kill -9 lose no acknowledged write`, async () => {
   const found = await goClient("client-go", "go.mod");
-  if ("missing" in found) {
-    tally.skipped("kill -9 under load", found.missing);
-  } else {
-    const pds = options.pds === "3" ? 3 : 1;
-    await tally.check(`${options.restarts} restarts after kill -9 lose no acknowledged write`, () =>
-      withCluster({ pds, stores: 3, storeConfig: TINY_TREE }, async (cluster, directory) => {
-        await storm(found.client, cluster, join(directory, "outcomes"), options);
-        const nodes = [...cluster.stores, ...cluster.pds];
-        await Promise.all(nodes.map((node) => node.kill()));
-        for (const { name } of nodes) await verifyFiles(join(directory, name));
-      }),
-    );
-  }
-  tally.end();
-}
+  if ("missing" in found) return skip(found.missing);
+  await withCluster({ pds, stores: 3, storeConfig: TINY_TREE }, async (cluster, directory) => {
+    await storm(found.client, cluster, join(directory, "outcomes"));
+    const nodes = [...cluster.stores, ...cluster.pds];
+    await Promise.all(nodes.map((node) => node.kill()));
+    for (const { name } of nodes) await verifyFiles(join(directory, name));
+  });
+});
 
-async function storm(
-  client: RealClient,
-  cluster: Cluster,
-  file: string,
-  { restarts, every, seed }: Options,
-): Promise<void> {
-  console.log(`# seed ${seed}`);
-  const random = seedrandom(seed);
+/** The seed draws the victims. The times stay real. */
+async function storm(client: RealClient, cluster: Cluster, file: string): Promise<void> {
+  const random = seedrandom(String(SEED));
   const writes = startWrites(client, cluster.endpoints, file, "storm", ["--size", "512"]);
   let done = 0;
   try {
@@ -157,3 +128,5 @@ function draw(cluster: Cluster, random: () => number): Node[] {
   if (random() < 0.2 && pd !== undefined) victims.push(pd);
   return victims;
 }
+
+test.run();

@@ -4,34 +4,32 @@
  */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { type Node, withNodes } from "../../../../bench/cluster/nodes.ts";
-import { splitAt } from "../../../../bench/cluster/split.ts";
-import { CURRENT_CLI, type Release, releasedCli, RELEASES } from "../../../../bench/released.ts";
-import { eventually } from "../../runtime/eventually.ts";
-import { findClients, type RealClient } from "../real-client.ts";
-import { createTally } from "../tally.ts";
-import { appends } from "./appends.ts";
-import { connectAuditor } from "./audit.ts";
-import { type History, isRead } from "./history.ts";
-import { Program } from "./program.ts";
-import { registers } from "./registers.ts";
-import { BORDERS } from "./run.ts";
-import { type Round, Trial } from "./trial.ts";
+import { type Node, withNodes } from "../../../bench/cluster/nodes.ts";
+import { splitAt } from "../../../bench/cluster/split.ts";
+import { CURRENT_CLI, type Release, releasedCli, RELEASES } from "../../../bench/released.ts";
+import { eventually } from "../../rig/runtime/eventually.ts";
+import type { RealClient } from "../../rig/tikv-clients/real-client.ts";
+import { selectedClients } from "../../rig/tikv-clients/selection.ts";
+import { skip, suite, tally } from "../../harness.ts";
+import { appends } from "../../rig/tikv-clients/chaos/appends.ts";
+import { connectAuditor } from "../../rig/tikv-clients/chaos/audit.ts";
+import { type History, isRead } from "../../rig/tikv-clients/chaos/history.ts";
+import { Program } from "../../rig/tikv-clients/chaos/program.ts";
+import { registers } from "../../rig/tikv-clients/chaos/registers.ts";
+import { BORDERS } from "../../rig/tikv-clients/chaos/run.ts";
+import { type Round, Trial } from "../../rig/tikv-clients/chaos/trial.ts";
 
 const RELEASE = Object.keys(RELEASES).at(-1) as Release;
 
-const tally = createTally();
-const clients: RealClient[] = [];
-for (const found of await findClients(() => true)) {
-  if ("missing" in found) tally.skipped(found.name, found.missing);
-  else clients.push(found.client);
-}
-const released = releasedCli(RELEASE);
-if (released === undefined) tally.skipped("upgrade", `the history lacks release ${RELEASE}`);
-else for (const isRaw of [true, false]) await test(released, isRaw);
-tally.end();
+const test = suite("TiKV's clients: a rolling upgrade");
 
-function test(cli: string, isRaw: boolean): Promise<void> {
+test.withChecks(`no write is lost in an upgrade from ${RELEASE}`, async () => {
+  const released = releasedCli(RELEASE) ?? skip(`the history lacks release ${RELEASE}`);
+  const clients = await selectedClients();
+  for (const isRaw of [true, false]) await check(released, clients, isRaw);
+});
+
+function check(cli: string, clients: readonly RealClient[], isRaw: boolean): Promise<void> {
   return withNodes(async (nodes) => {
     const members = await nodes.founders(["pd1", "pd2", "pd3"]);
     const stores = await Promise.all(["s1", "s2", "s3"].map((name) => nodes.store(name, members)));
@@ -65,7 +63,7 @@ function test(cli: string, isRaw: boolean): Promise<void> {
       );
       await upgrade(pd, members, stores).finally(() => (round.endMs = performance.now()));
       await running;
-      for (const trial of trials) await judge(trial, isRaw);
+      for (const trial of trials) await judge(trial);
     } finally {
       for (const program of programs) program.end();
       await auditor.close();
@@ -103,15 +101,12 @@ function writesOf({ calls }: History): number {
   return calls.filter((call) => !isRead(call) && call.outcome === "ok").length;
 }
 
-async function judge(trial: Trial, isRaw: boolean): Promise<void> {
+async function judge(trial: Trial): Promise<void> {
   const { history, program } = trial;
-  // Stores up to 0.13.0 let Python's raw scan omit keys. Its other reads show all writes.
-  if (isRaw && history.language === "Python") {
-    const others = history.calls.filter(({ words }) => words[0] !== "scan");
-    history.calls.splice(0, Infinity, ...others);
-  }
   const { problems } = await trial.judge();
   const title = `${program.client.name}, ${history.mode}: ${writesOf(history)} acknowledged writes`;
   if (problems.length === 0) tally.passed(title);
   else tally.failed(title, problems.slice(0, 5).join("\n"));
 }
+
+test.run();

@@ -4,7 +4,6 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { Command } from "commander";
 import {
   builtCli,
   cliIn,
@@ -13,37 +12,31 @@ import {
   releasedCli,
   RELEASES,
   resolveCommit,
-} from "../../../bench/released.ts";
-import { whole } from "../../../cli/common/numbers.ts";
-import { TEST_FLAGS } from "../runner/flags.ts";
-import { correctionOf } from "./corrections.ts";
-import { type Difference, differences, type Transcript } from "./transcript.ts";
+} from "../../bench/released.ts";
+import { suite, tally } from "../harness.ts";
+import { numberFrom } from "../rig/runner/variables.ts";
+import { TEST_FLAGS } from "../rig/runner/flags.ts";
+import { correctionOf } from "../rig/last-release/corrections.ts";
+import { type Difference, differences, type Transcript } from "../rig/last-release/transcript.ts";
 
-interface Flags {
-  readonly old: readonly string[];
-  readonly new?: string;
-  readonly seed: string;
-  readonly size: number;
-  readonly only?: readonly string[];
-}
+const test = suite("the last release");
 
-const RECORD = fileURLToPath(new URL("record.js", import.meta.url));
+const RECORD = fileURLToPath(new URL("../rig/last-release/record.js", import.meta.url));
 /** The time limit for one build at size 1. */
 const TIME_LIMIT_MS = 600_000;
 const SHOWN_CALLS = 3;
 
-const command: Command = new Command("test:releases")
-  .description("A build is a release, a commit, or the path of a built checkout.")
-  .option("--old <builds...>", "the builds to compare with", Object.keys(RELEASES).slice(-1))
-  .option("--new <build>", "the build under test (default: this checkout)")
-  .option("--seed <text>", "chooses the programs", "1")
-  .option("--size <n>", "multiplies the number of cases", whole(1, 1000), 1)
-  .option("--only <programs...>", "schemas, typed, calls, backups or ctl");
-const flags = command.parse().opts<Flags>();
+/** A build is a release, a commit, or the path of a built checkout. */
+const OLDER = process.env["COMPARE_OLD"] ?? Object.keys(RELEASES).at(-1)!;
+const NEWER = process.env["COMPARE_NEW"];
+const SEED = process.env["COMPARE_SEED"] ?? "1";
+const SIZE = numberFrom("COMPARE_SIZE", 1);
+const PROGRAMS = process.env["COMPARE_ONLY"]?.split(",") ?? [];
 
 function cliOf(name: string): string {
-  const missing = (): never =>
-    command.error(`${name} is no built checkout, and not in the git history`);
+  const missing = (): never => {
+    throw new Error(`${name} is no built checkout, and not in the git history`);
+  };
   if (name in RELEASES) return releasedCli(name as Release) ?? missing();
   return existsSync(resolve(name, "package.json"))
     ? cliIn(name)
@@ -54,10 +47,10 @@ const readJson = (path: string): unknown => JSON.parse(readFileSync(path, "utf8"
 
 function record(cli: string, parent: string): Record<string, Transcript> {
   const directory = mkdtempSync(join(parent, "build-"));
-  const args = [RECORD, cli, directory, flags.seed, String(flags.size), ...(flags.only ?? [])];
+  const args = [RECORD, cli, directory, SEED, String(SIZE), ...PROGRAMS];
   const { status } = spawnSync(process.execPath, [...TEST_FLAGS, "--no-warnings", ...args], {
     stdio: ["ignore", "inherit", "inherit"],
-    timeout: TIME_LIMIT_MS * flags.size,
+    timeout: TIME_LIMIT_MS * SIZE,
   });
   if (status !== 0) throw new Error(`the programs have failed on ${cli}: see ${directory}`);
   return readJson(join(directory, "transcripts.json")) as Record<string, Transcript>;
@@ -90,18 +83,21 @@ function compare(title: string, version: string, before: Transcript, after: Tran
   return wrong === 0;
 }
 
-const olderBuilds = flags.old.map((name) => ({ name, cli: cliOf(name) }));
-const newerCli = flags.new === undefined ? CURRENT_CLI : cliOf(flags.new);
-const work = mkdtempSync(join(tmpdir(), "rutile-releases-"));
-const newest = record(newerCli, work);
-const verdicts = olderBuilds.flatMap(({ name, cli }) => {
-  const { version } = readJson(join(cli, "../../../package.json")) as { version: string };
-  return Object.entries(record(cli, work)).map(([program, transcript]) =>
-    compare(`${program} against ${name}`, version, transcript, newest[program] ?? {}),
-  );
+test.withChecks(`generated programs give the results of ${OLDER}`, async () => {
+  const [older, newer] = [cliOf(OLDER), NEWER === undefined ? CURRENT_CLI : cliOf(NEWER)];
+  const { version } = readJson(join(older, "../../../package.json")) as { version: string };
+  const work = mkdtempSync(join(tmpdir(), "rutile-releases-"));
+  const after = record(newer, work);
+  let agrees = true;
+  for (const [program, before] of Object.entries(record(older, work))) {
+    const title = `${program} against ${OLDER}`;
+    if (compare(title, version, before, after[program] ?? {})) tally.passed(title);
+    else {
+      agrees = false;
+      tally.failed(title, `the transcripts and logs of COMPARE_SEED=${SEED} are in ${work}`);
+    }
+  }
+  if (agrees) rmSync(work, { recursive: true });
 });
-const failed = verdicts.filter((agrees) => !agrees).length;
-if (failed === 0) rmSync(work, { recursive: true });
-else console.log(`the transcripts and logs of --seed ${flags.seed} are in ${work}`);
-console.log(`${verdicts.length - failed} passed, ${failed} failed`);
-process.exitCode = failed === 0 ? 0 : 1;
+
+test.run();

@@ -1,6 +1,6 @@
 /**
- * `npm run test:macos [PATH...]`: runs the tests on Linux, with some of macOS's differences. The
- * path has no programs but Node, `sh` and `mkfifo`. Temporary files have a long path through a
+ * `npm run check -- macos [PATH...]`: runs the tests on Linux, with some of macOS's differences.
+ * The path has no programs but Node, `sh` and `mkfifo`. Temporary files have a long path through a
  * symbolic link. `macos-preload.cjs` changes Node's modules in every process.
  */
 import { execFileSync, spawn } from "node:child_process";
@@ -8,8 +8,8 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { MACOS_SKIPS } from "./needs.ts";
-import { runsOf, Verdict } from "./verdict.ts";
+import { MACOS_SKIPS } from "../../rig/systems/needs.ts";
+import { runsOf, Verdict } from "../../rig/systems/verdict.ts";
 
 const PRELOAD = fileURLToPath(
   new URL("../../../../test/rig/systems/macos-preload.cjs", import.meta.url),

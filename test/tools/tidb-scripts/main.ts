@@ -7,9 +7,9 @@ import { mkdtempSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { startCluster } from "../../../../bench/cluster/rutile.ts";
-import { startTidb } from "../../../../bench/cluster/tidb.ts";
-import { runScript } from "./run.ts";
+import { startCluster } from "../../../bench/cluster/rutile.ts";
+import { startTidb } from "../../../bench/cluster/tidb.ts";
+import { runScript } from "../../rig/tidb/scripts/run.ts";
 
 /** These name files or services outside the test. */
 const LEFT_OUT = new Set([

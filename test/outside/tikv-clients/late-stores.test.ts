@@ -1,33 +1,25 @@
 /**
  * TiKV's clients write while a whole cluster restarts, and its stores return some seconds after PD.
  * Each client runs twice: connected before the restart, and connected once PD is back. No write
- * begins while PD is down, so a loss is due to PD's answers. Arguments select clients by name.
+ * begins while PD is down, so a loss is due to PD's answers.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
-import { type Node, withNodes } from "../../../../bench/cluster/nodes.ts";
-import { splitAt } from "../../../../bench/cluster/split.ts";
-import { CURRENT_CLI, type Release, releasedCli } from "../../../../bench/released.ts";
-import { Key } from "../../../../engine/base/bytes.ts";
-import { eventually } from "../../runtime/eventually.ts";
-import { findClients, type RealClient } from "../real-client.ts";
-import { createTally } from "../tally.ts";
-import { type Auditor, connectAuditor } from "./audit.ts";
-import { type Call, Program } from "./program.ts";
+import { type Node, withNodes } from "../../../bench/cluster/nodes.ts";
+import { splitAt } from "../../../bench/cluster/split.ts";
+import { Key } from "../../../engine/base/bytes.ts";
+import { eventually } from "../../rig/runtime/eventually.ts";
+import type { RealClient } from "../../rig/tikv-clients/real-client.ts";
+import { selectedClients } from "../../rig/tikv-clients/selection.ts";
+import { suite, tally } from "../../harness.ts";
+import { type Auditor, connectAuditor } from "../../rig/tikv-clients/chaos/audit.ts";
+import { type Call, Program } from "../../rig/tikv-clients/chaos/program.ts";
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    /** The seconds after which the stores return, one cluster for each. */
-    delays: { type: "string", default: "0,5,15,30,60" },
-    /** The nodes' release, in place of this build. */
-    release: { type: "string" },
-    /** PD is killed and started again after half of the delay. */
-    twice: { type: "boolean", default: false },
-    /** The first store stays down, although a route without a known leader names it. */
-    "without-first": { type: "boolean", default: false },
-  },
-});
+const test = suite("TiKV's clients: stores that return late");
+
+/** PD is killed and started again after half of the delay. */
+const RESTARTS_PD_TWICE = process.env["LATE_STORES"] === "twice";
+/** The first store stays down, although a route without a known leader names it. */
+const LACKS_FIRST_STORE = process.env["LATE_STORES"] === "without-first";
 const PAUSE_MS = 200;
 const RECOVERY_MS = 120_000;
 
@@ -70,26 +62,19 @@ class Writer {
   }
 }
 
-const tally = createTally();
-const clients: RealClient[] = [];
-const isWanted = (name: string): boolean =>
-  positionals.length === 0 || positionals.some((part) => name.includes(part));
-for (const found of await findClients(isWanted)) {
-  if ("missing" in found) tally.skipped(found.name, found.missing);
-  else clients.push(found.client);
+for (const seconds of [0, 5, 15, 30, 60]) {
+  test.withChecks(`no write is lost if the stores return after ${seconds} s`, async () => {
+    const clients = await selectedClients();
+    await Promise.all([true, false].map((isRaw) => check(clients, seconds, isRaw)));
+  });
 }
-const cli = values.release === undefined ? CURRENT_CLI : releasedCli(values.release as Release);
-if (cli === undefined) throw new Error(`the history lacks release ${values.release}`);
-for (const seconds of values.delays.split(",").map(Number))
-  await Promise.all([true, false].map((isRaw) => test(cli, seconds, isRaw)));
-tally.end();
 
-function test(nodeCli: string, seconds: number, isRaw: boolean): Promise<void> {
+function check(clients: readonly RealClient[], seconds: number, isRaw: boolean): Promise<void> {
   return withNodes(async (nodes) => {
     const pd = await nodes.member("pd");
     const stores = await Promise.all(["s1", "s2", "s3"].map((name) => nodes.store(name, [pd])));
     // The first store bootstraps the cluster, so it is the first voter of every region.
-    for (const node of nodes.all) await node.start(nodeCli);
+    for (const node of nodes.all) await node.start();
     await eventually("three voters", () => hasThreeVoters(pd), RECOVERY_MS);
     await splitAt({ pds: [pd] }, ["m", "zz"].map(Key), isRaw);
     const auditor = connectAuditor(pd.address, isRaw);
@@ -106,18 +91,18 @@ function test(nodeCli: string, seconds: number, isRaw: boolean): Promise<void> {
       for (const writer of writers) writer.isPaused = true;
       await eventually("a pause", () => !writers.some(({ isWriting }) => isWriting), RECOVERY_MS);
       await Promise.all(nodes.all.map((node) => node.kill()));
-      await startLeader(pd, nodeCli);
+      await startLeader(pd);
       for (const writer of writers) writer.isPaused = false;
-      if (values.twice) {
+      if (RESTARTS_PD_TWICE) {
         await sleep(seconds * 500);
         await pd.kill();
-        await startLeader(pd, nodeCli);
+        await startLeader(pd);
       }
       // A client that is still connecting when PD is killed reports an error, and ends.
       connect("after");
-      await sleep(seconds * (values.twice ? 500 : 1000));
-      const returning = stores.slice(values["without-first"] ? 1 : 0);
-      await Promise.all(returning.map((store) => store.start(nodeCli)));
+      await sleep(seconds * (RESTARTS_PD_TWICE ? 500 : 1000));
+      const returning = stores.slice(LACKS_FIRST_STORE ? 1 : 0);
+      await Promise.all(returning.map((store) => store.start()));
       const backMs = performance.now();
       // A client that does not recover is reported below.
       await allWrite(backMs).catch(() => undefined);
@@ -136,8 +121,8 @@ async function hasThreeVoters(pd: Node): Promise<boolean> {
   return peers.filter(({ role, role_name }) => !role && role_name !== "Learner").length === 3;
 }
 
-async function startLeader(pd: Node, nodeCli: string): Promise<void> {
-  await pd.start(nodeCli);
+async function startLeader(pd: Node): Promise<void> {
+  await pd.start();
   const hasLeader = async (): Promise<boolean> =>
     (await pd.api<{ name?: string }>("leader").catch(() => undefined))?.name !== undefined;
   await eventually("a leader of PD", hasLeader, RECOVERY_MS);
@@ -155,3 +140,5 @@ async function judge(writer: Writer, auditor: Auditor, backMs: number): Promise<
   else if (lost.length === 0) tally.passed(title);
   else tally.failed(title, `the first lost write is ${lost[0]!.words.join(" ")}`);
 }
+
+test.run();

@@ -1,10 +1,9 @@
 /**
  * Shows that every tested client hides the faults of `--faults absorbed`. Each client makes its
- * calls in turn without retries, and each sort of call meets each kind. Arguments select clients by
- * part of their name, and `--faults` tries other kinds.
+ * calls in turn without retries, and each sort of call meets each kind. `TEST_FAULTS` tries other
+ * kinds.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { parseArgs } from "node:util";
 import { Cluster } from "../../../chaos/cluster/cluster.ts";
 import { isHidden, softened } from "../../../chaos/faults/absorbed.ts";
 import { CATALOG } from "../../../chaos/faults/catalog.ts";
@@ -14,30 +13,27 @@ import { Injector } from "../../../chaos/faults/injector.ts";
 import { type Kind, mixOf, parseFaults, sizeFor } from "../../../chaos/faults/kinds.ts";
 import { Workspace } from "../../../chaos/processes/workspace.ts";
 import { pick, randomOf } from "../../../sim/base/random.ts";
-import { type Caller, testedClients } from "./callers.ts";
-import { createTally } from "./tally.ts";
+import { SEED } from "../../rig/runner/seed.ts";
+import { type Caller, type Tested, testedClients } from "../../rig/tikv-clients/callers.ts";
+import { suite, tally } from "../../harness.ts";
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    faults: { type: "string", default: "absorbed" },
-    seed: { type: "string", default: process.env["FC_SEED"] ?? "1" },
-  },
-});
+const test = suite("TiKV's clients: absorbed faults");
+
 const CHANGE_WITHIN_MS = 20_000;
 const MAX_ROUNDS = 10;
-const selection = parseFaults(values.faults);
-if (!selection.ok) throw new Error(`--faults does not take ${selection.unknown}`);
+const selection = parseFaults(process.env["TEST_FAULTS"] ?? "absorbed");
+if (!selection.ok) throw new Error(`TEST_FAULTS does not take ${selection.unknown}`);
 const { kinds } = selection;
 const mix = { ...mixOf(1, kinds), isAbsorbed: true };
-const random = randomOf(values.seed);
-const tally = createTally();
-const clients = await testedClients(positionals, tally);
-// Raw and transactional keys do not mix.
-await Promise.all([test("raw"), test("transactions")]);
-tally.end();
+const random = randomOf(String(SEED));
 
-async function test(sort: "raw" | "transactions"): Promise<void> {
+test.withChecks("no client notices an absorbed fault", async () => {
+  const clients = await testedClients();
+  // Raw and transactional keys do not mix.
+  await Promise.all([check("raw", clients), check("transactions", clients)]);
+});
+
+async function check(sort: "raw" | "transactions", clients: readonly Tested[]): Promise<void> {
   const workspace = new Workspace();
   const cluster = new Cluster(workspace);
   /** By key, the kind that the call on it is still to meet. */
@@ -135,3 +131,5 @@ function drawFrom(aimed: Map<string, Kind>): Draw {
     );
   };
 }
+
+test.run();

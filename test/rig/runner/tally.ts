@@ -1,17 +1,20 @@
-/** Counts what passed, and ends with the line that test runners end with. */
+/** Prints and counts checks whose titles are known only while they run. */
+
+export interface Outcomes {
+  passed: number;
+  failed: number;
+  skipped: number;
+}
 
 export interface Tally {
   passed(title: string): void;
   failed(title: string, why: unknown): void;
   skipped(title: string, why: string): void;
-  /** Runs a check: it passed unless it throws. Answers whether it did. */
+  /** Runs a check, which passes unless it throws. Resolves to whether it has passed. */
   check(title: string, body: () => Promise<void>): Promise<boolean>;
-  /** Prints the counts; the process will exit with 1 if anything failed. */
-  end(): void;
 }
 
-export function createTally(): Tally {
-  const counts = { passed: 0, failed: 0, skipped: 0 };
+export function tallyInto(counts: Outcomes): Tally {
   const failed = (title: string, why: unknown): void => {
     counts.failed += 1;
     console.log(`not ok ${title}\n${explain(why)}`);
@@ -25,7 +28,7 @@ export function createTally(): Tally {
     failed,
     skipped: (title, why) => {
       counts.skipped += 1;
-      console.log(`skipped ${title}: ${why}`);
+      console.log(`\nskipped ${title}: ${why}`);
     },
     check: async (title, body) => {
       try {
@@ -37,6 +40,14 @@ export function createTally(): Tally {
         return false;
       }
     },
+  };
+}
+
+/** For a tool that runs outside the runner. `end` prints the counts and sets the exit status. */
+export function createTally(): Tally & { end(): void } {
+  const counts = { passed: 0, failed: 0, skipped: 0 };
+  return {
+    ...tallyInto(counts),
     end: () => {
       if (counts.failed > 0 || counts.passed + counts.skipped === 0) process.exitCode = 1;
       console.log(`${counts.passed} passed, ${counts.failed} failed, ${counts.skipped} skipped`);

@@ -3,10 +3,8 @@
  * a real outage, in which every repeat loses its connection until the client gives up. The real
  * outages take up to 90 s, and all run at once. It does so with one store and with three, where a
  * client can try other stores, and compares the summary's counts with what the programs were told.
- * Arguments select clients by part of their name, and `--stores` the sizes.
  */
 import { deepStrictEqual } from "node:assert";
-import { parseArgs } from "node:util";
 import { Cluster } from "../../../chaos/cluster/cluster.ts";
 import { choiceOf, type Fault } from "../../../chaos/faults/choices.ts";
 import type { Operation, Tally } from "../../../chaos/faults/traffic/coverage.ts";
@@ -16,8 +14,8 @@ import { Targets } from "../../../chaos/faults/traffic/targets.ts";
 import { Transactions } from "../../../chaos/faults/traffic/transactions.ts";
 import { Workspace } from "../../../chaos/processes/workspace.ts";
 import { type Intercept, LOST } from "../../../chaos/relay/exchange.ts";
-import { type Call, type Tested, testedClients } from "./callers.ts";
-import { createTally } from "./tally.ts";
+import { type Call, type Tested, testedClients } from "../../rig/tikv-clients/callers.ts";
+import { suite, tally } from "../../harness.ts";
 
 /** What a program was told, and after what time. */
 interface Told {
@@ -42,11 +40,8 @@ const SHORTENED: Readonly<Record<string, RegExp>> = {
   JavaScript: /^(?!raw swap)/,
 };
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: { stores: { type: "string", default: "1,3" } },
-});
-const tally = createTally();
+const test = suite("TiKV's clients: cuts and real outages");
+
 /** The keys whose call has had its fault, and the transactions that are in a real outage. */
 const faulted = new Set<string>();
 const cutOff = new Set<object>();
@@ -84,15 +79,18 @@ const interceptOf =
     return LOST;
   };
 
-const clients = await testedClients(positionals, tally);
-for (const stores of values.stores.split(",")) await testWith(Number(stores));
-tally.end();
+for (const stores of [1, 3]) {
+  const where = stores === 1 ? "1 store" : `${stores} stores`;
+  test.withChecks(`with ${where}, a cut fails a call as an outage does`, () =>
+    testWith(stores, where),
+  );
+}
 
-async function testWith(stores: number): Promise<void> {
+async function testWith(stores: number, where: string): Promise<void> {
+  const clients = await testedClients();
   const workspace = new Workspace();
   const cluster = new Cluster(workspace);
   const injector = new Injector(cluster, (one) => acted.add(one.keys[0]!));
-  const where = stores === 1 ? "1 store" : `${stores} stores`;
   try {
     await cluster.open({ stores, members: 1 }, interceptOf(injector));
     injector.start(draw);
@@ -176,3 +174,5 @@ function errorOf(text: string): string {
     .replace(/\b(cut|real)\b/g, "")
     .replaceAll(/\d+/g, "#");
 }
+
+test.run();

@@ -1,52 +1,41 @@
-/**
- * TiKV's clients under every kind of fault of `rutile chaos`. Raw and transactional keys do not
- * mix, so two clusters run side by side. Arguments select clients by part of their name.
- */
-import { parseArgs } from "node:util";
+/** TiKV's clients under the faults of `rutile chaos`. */
 import type { Acted } from "../../../../chaos/faults/injector.ts";
 import { describeStart } from "../../../../chaos/report.ts";
 import { FAULT_NAMES, KINDS } from "../../../../chaos/faults/kinds.ts";
-import { findClients, type RealClient } from "../real-client.ts";
-import { createTally } from "../tally.ts";
+import type { RealClient } from "../real-client.ts";
+import { tally } from "../../../harness.ts";
+import { SEED } from "../../runner/seed.ts";
 import { describeCall, type Verdict } from "./history.ts";
 import { applies, Run } from "./run.ts";
 import type { Trial } from "./trial.ts";
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    short: { type: "boolean", default: false },
-    seed: { type: "string", default: process.env["FC_SEED"] ?? "1" },
-    faults: { type: "string", default: "all" },
-    verbose: { type: "boolean", default: false },
-    only: { type: "string" },
-  },
-});
-const named = values.faults.split(",").map((name) => FAULT_NAMES.get(name));
-if (named.includes(undefined)) throw new Error(`--faults takes ${[...FAULT_NAMES.keys()].join()}`);
-const kinds = KINDS.filter((kind) => named.flat().includes(kind));
 const MAX_EXPLAINED = 3;
 const LAST_CALLS = 12;
 
-const tally = createTally();
-const clients: RealClient[] = [];
-const isWanted = (name: string): boolean =>
-  positionals.length === 0 || positionals.some((part) => name.includes(part));
-for (const found of await findClients(isWanted)) {
-  if ("missing" in found) tally.skipped(found.name, found.missing);
-  else clients.push(found.client);
+export interface FaultPlan {
+  readonly clients: readonly RealClient[];
+  /** Names of kinds, as `rutile chaos --faults` takes them. */
+  readonly faults: string;
+  /** Tries each kind in one mode, and stops nodes once for all clients. */
+  readonly isShort: boolean;
 }
-const sorts = ["raw", "transactions"].filter((sort) => sort === (values.only ?? sort));
-if (clients.length > 0) await Promise.all(sorts.map(test));
-tally.end();
 
-async function test(sort: string): Promise<void> {
+/** Raw and transactional keys do not mix, so each sort has a cluster of its own. */
+export async function checkUnderFaults(
+  sort: "raw" | "transactions",
+  { clients, faults, isShort }: FaultPlan,
+): Promise<void> {
+  const named = faults.split(",").map((name) => FAULT_NAMES.get(name));
+  if (named.includes(undefined))
+    throw new Error(`the faults must be among ${[...FAULT_NAMES.keys()].join()}`);
+  const kinds = KINDS.filter((kind) => named.flat().includes(kind));
+  if (clients.length === 0) return;
   const isRaw = sort === "raw";
   const startMs = performance.now();
-  const onActed = values.verbose
+  const onActed = process.env["TEST_VERBOSE"]
     ? (acted: Acted) => console.log(`# ${describeStart(acted)}`)
     : undefined;
-  const run = new Run({ onActed, clients, isRaw, kinds, seed: values.seed, isShort: values.short });
+  const run = new Run({ onActed, clients, isRaw, kinds, seed: String(SEED), isShort });
   try {
     await run.inject();
     const verdicts = new Map<Trial, Verdict>();
@@ -92,5 +81,5 @@ function explain([{ history, round }, { problems }]: readonly [Trial, Verdict]):
   const { acted } = round;
   const fault = acted ? `at ${acted.request}: ${acted.effect()}` : "no fault";
   const lines = [...new Set(problems), ...history.calls.slice(-LAST_CALLS).map(describeCall)];
-  return [`${history.mode}, seed ${values.seed}, ${fault}`, ...lines.map((line) => `  ${line}`)];
+  return [`${history.mode}, seed ${SEED}, ${fault}`, ...lines.map((line) => `  ${line}`)];
 }

@@ -1,15 +1,15 @@
 /**
- * `npm run test:applications` runs the property of each application with each of its bugs, and
+ * `npm run check -- applications` runs the property of each application with each of its bugs, and
  * prints how many runs found the bug. With `--correct` it looks for false alarms instead.
  */
 import { Command } from "commander";
 import { whole } from "../../../cli/common/numbers.ts";
 import { shrinkFaults } from "../../../proptest/arbitrary.ts";
-import { createTally } from "../tikv-clients/tally.ts";
-import { detailsOf } from "../proptest/run-details.ts";
-import { APPLICATIONS } from "./index.ts";
+import { createTally } from "../../rig/runner/tally.ts";
+import { detailsOf } from "../../rig/proptest/run-details.ts";
+import { APPLICATIONS } from "../../rig/applications/index.ts";
 
-const command = new Command("npm run test:applications --")
+const command = new Command("npm run check -- applications")
   .argument("[names...]", "only these applications or bugs")
   .option("--runs <n>", "the most runs of each property", whole(1), 100)
   .option("--seed <n>", "fast-check's seed", whole(0), 1)
