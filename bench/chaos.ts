@@ -63,8 +63,7 @@ async function runSuite({ directory }: Options): Promise<void> {
 
 async function run({ rounds, transactions, directory }: Options): Promise<void> {
   const samples = new Map<string, number[]>();
-  const add = (name: string, ms: number): unknown =>
-    samples.set(name, [...(samples.get(name) ?? []), ms]);
+  const add = (name: string, ms: number): unknown => samples.getOrInsert(name, []).push(ms);
   for (let round = 0; round < rounds; round++) {
     const scratch = scratchDirectory(directory, "bench-chaos-");
     // Both keep their data on the same disk.

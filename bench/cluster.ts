@@ -125,7 +125,7 @@ async function run(options: Options, command: Command): Promise<void> {
           const tell = (line: string): void => console.log(`round ${round} ${system} ${line}`);
           await follow(course, started, loadgen, sizes.space, options, tell, (label, report) => {
             tell(describe(label, report));
-            loads.set(label, [...(loads.get(label) ?? []), report]);
+            loads.getOrInsert(label, []).push(report);
           });
           const disk = started.directories().map((place) => Math.round(spaceBelow(place) / MIB));
           tell(`on the disk, MiB: ${disk.join(", ")}`);

@@ -2,7 +2,6 @@
  * Intercepts sources of nondeterminism (clocks, timers, randomness, network) by replacing globals
  * and functions of Node's modules.
  */
-/// <reference lib="esnext.temporal" />
 import nodeCrypto, * as cryptoExports from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
 import * as processExports from "node:process";

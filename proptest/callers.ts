@@ -1,7 +1,6 @@
 /** Finds the user's call site in a stack trace. */
 import { isAbsolute, normalize, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { ensure } from "../sim/base/collections.ts";
 import { withSourceLines } from "./source-lines.ts";
 
 export interface Caller {
@@ -106,7 +105,7 @@ export function callPath(): string {
     const lines = new Set<string>();
     for (const site of sites) {
       const url = scriptOf(site);
-      if (ensure(usersFiles, url, () => isUsers(pathOf(url))))
+      if (usersFiles.getOrInsertComputed(url, () => isUsers(pathOf(url))))
         lines.add(`${url}:${site.getLineNumber()}:${site.getColumnNumber()}`);
     }
     return [...lines].join();

@@ -71,8 +71,7 @@ overrideHost(() => {
   if (here === undefined) return undefined;
   const { ports, endpoints, keyspaces, canCrash } = (here.process as ConnectedProcess)[CONNECTION];
   const portsOfDatabase = (name: string | symbol, isShared: boolean): Ports => {
-    const opened = databases.get(here.simulation) ?? [];
-    databases.set(here.simulation, opened);
+    const opened = databases.getOrInsert(here.simulation, []);
     if (!opened.includes(name)) opened.push(name);
     // The owner of a shared database can be lost, so its calls fail as those to a cluster do.
     const transport = isShared ? ports.transport : embedded(ports);

@@ -12,9 +12,11 @@ interface Totals {
 const totals = new WeakMap<Coverage, Totals>();
 
 function totalsOf(coverage: Coverage): Totals {
-  const own = totals.get(coverage) ?? { runs: 0, outcomes: new Map(), conditions: new Map() };
-  totals.set(coverage, own);
-  return own;
+  return totals.getOrInsertComputed(coverage, () => ({
+    runs: 0,
+    outcomes: new Map(),
+    conditions: new Map(),
+  }));
 }
 
 /**

@@ -3,7 +3,6 @@
  * so this counts the runs of a function that has failed. A test mostly makes that function anew for
  * each run, so it is known by its source text.
  */
-import { ensure } from "../sim/base/collections.ts";
 
 const PERIOD_SECONDS = 10;
 const MAX_SERIES = 100;
@@ -50,7 +49,7 @@ export function beginRun(body: (...args: never[]) => unknown): Series {
   const source = String(body);
   if (bySource.get(source)?.isOver === true) bySource.delete(source);
   if (bySource.size > MAX_SERIES) bySource.clear();
-  const series = ensure(bySource, source, () => new Series());
+  const series = bySource.getOrInsertComputed(source, () => new Series());
   series.noteRun();
   return series;
 }

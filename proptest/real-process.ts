@@ -156,9 +156,8 @@ export function takeExitCode({ simulation }: Inside): typeof process.exitCode {
 }
 
 function noteChange({ simulation }: Inside, name: string, undo: () => void): void {
-  const own = changes.get(simulation) ?? new Map<string, () => void>();
-  changes.set(simulation, own);
-  if (!own.has(name)) own.set(name, undo);
+  const own = changes.getOrInsertComputed(simulation, () => new Map<string, () => void>());
+  own.getOrInsert(name, undo);
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Syncs files outside the data directories: keys, certificates and the results of commands. */
-import { closeSync, fsyncSync, lstatSync, openSync, realpathSync, statSync } from "node:fs";
+import { fsyncSync, lstatSync, realpathSync, statSync } from "node:fs";
 import { dirname } from "node:path";
+import { openDescriptor } from "./descriptor.ts";
 import { SYNCS_DIRECTORIES } from "./system.ts";
 
 /** The errors of a path that this process has no means to sync. They are not disk failures. */
@@ -42,12 +43,8 @@ export function syncName(path: string): void {
 
 function sync(path: string): void {
   ifPossible(() => {
-    const fd = openSync(path, "r");
-    try {
-      fsyncSync(fd);
-    } finally {
-      closeSync(fd);
-    }
+    using file = openDescriptor(path, "r");
+    fsyncSync(file.fd);
   });
 }
 

@@ -215,6 +215,8 @@ const { outputFiles } = await build({
   format: "esm",
   platform: "node",
   target: "node26",
+  // An application's bundler may not parse `using`.
+  supported: { using: false },
   banner: { js: libraryCheck(manifest) },
   plugins: [{ name: "load", setup }],
   logLevel: "warning",

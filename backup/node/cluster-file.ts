@@ -142,8 +142,7 @@ function parseObject(bytes: Uint8Array): Record<string, unknown> | undefined {
   }
 }
 
-const checksumOf = (body: object): string =>
-  Buffer.from(sha256(Buffer.from(JSON.stringify(body)))).toString("hex");
+const checksumOf = (body: object): string => sha256(Buffer.from(JSON.stringify(body))).toHex();
 
 const isPermissions = (value: unknown): boolean =>
   hasTexts(value) &&

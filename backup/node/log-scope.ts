@@ -62,8 +62,7 @@ export class ScopeWatch {
     const clusters = new Map<string, Cluster>();
     const connect: Run["connect"] = (mode, keyspace) => {
       const name = `${mode} ${keyspace ?? ""}`;
-      if (!clusters.has(name)) clusters.set(name, run.connect(mode, keyspace));
-      return clusters.get(name)!;
+      return clusters.getOrInsertComputed(name, () => run.connect(mode, keyspace));
     };
     this.#run = { ...run, connect, stop: new Ending() };
     this.#directory = directory;

@@ -1,5 +1,5 @@
 /** The chain of a backup as of a time in its log. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { type DisposableTempDir, mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EVERYWHERE, isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
@@ -49,22 +49,19 @@ export async function withPoint<T>(
   const log = await logExtent(run, backup, options.at === "latest" ? undefined : options.at);
   const timestamp = options.at === "latest" || isTimeOf(options.at, log.to) ? log.to : options.at;
   checkCovered(backup, log, timestamp);
-  const path = temporaryDirectory();
-  try {
-    const key = backup.directory instanceof BackupDirectory ? backup.directory.key : undefined;
-    const scratch = new BackupDirectory(path, undefined, key);
-    const point = await chainAt(run, { chain, log, timestamp, range, scratch });
-    const inexact = point.gaps.map(describeGap);
-    if (inexact.length > 0 && options.allowInexact !== true) {
-      const first = point.gaps.reduce((a, b) => (b.after < a.after ? b : a));
-      refuse(
-        `cannot restore to ${timeOf(timestamp)}: ${describeGap(first)}. Choose another time (backup --verify-only lists the inexact ones) or other keys, or add --allow-inexact`,
-      );
-    }
-    return await work({ chain: point.chain, inexact });
-  } finally {
-    rmSync(path, { recursive: true, force: true });
+  using directory = temporaryDirectory();
+  const { path } = directory;
+  const key = backup.directory instanceof BackupDirectory ? backup.directory.key : undefined;
+  const scratch = new BackupDirectory(path, undefined, key);
+  const point = await chainAt(run, { chain, log, timestamp, range, scratch });
+  const inexact = point.gaps.map(describeGap);
+  if (inexact.length > 0 && options.allowInexact !== true) {
+    const first = point.gaps.reduce((a, b) => (b.after < a.after ? b : a));
+    refuse(
+      `cannot restore to ${timeOf(timestamp)}: ${describeGap(first)}. Choose another time (backup --verify-only lists the inexact ones) or other keys, or add --allow-inexact`,
+    );
   }
+  return await work({ chain: point.chain, inexact });
 }
 
 /** True if `at` is the time that is printed for `timestamp`: the end of its millisecond. */
@@ -81,9 +78,9 @@ function checkCovered(backup: Stored, { segments, to }: LogExtent, timestamp: Ti
   refuse(`cannot restore to ${timeOf(timestamp)}: ${backup.directory.path} ${held}`);
 }
 
-function temporaryDirectory(): string {
+function temporaryDirectory(): DisposableTempDir {
   try {
-    return mkdtempSync(join(tmpdir(), "rutile-restore-"));
+    return mkdtempDisposableSync(join(tmpdir(), "rutile-restore-"));
   } catch (error) {
     throw new BackupError("io", `cannot create a directory in ${tmpdir()}: ${problemOf(error)}`);
   }

@@ -82,8 +82,10 @@ export class Results {
 
   add(subject: Subject, role: Role, sample: Sample): void {
     const key = JSON.stringify(subject);
-    const line = this.#lines.get(key) ?? { ...subject, samples: { ours: [], peer: [], other: [] } };
-    this.#lines.set(key, line);
+    const line = this.#lines.getOrInsertComputed(key, () => ({
+      ...subject,
+      samples: { ours: [], peer: [], other: [] },
+    }));
     line.samples[role].push(sample);
   }
 

@@ -8,7 +8,7 @@ export class Samples {
 
   add({ system, label }: Load, report: Report): void {
     const name = nameOf(system, label);
-    this.#reports.set(name, [...(this.#reports.get(name) ?? []), report]);
+    this.#reports.getOrInsert(name, []).push(report);
   }
 
   names(): readonly string[] {

@@ -63,7 +63,7 @@ export class Summary {
     else {
       this.#failed += 1;
       const seeds = result.failure.tests.length > 0 ? this.#seedsByTest : this.#seedsByFaults;
-      for (const group of groupsOf(result)) seeds.set(group, [...(seeds.get(group) ?? []), seed]);
+      for (const group of groupsOf(result)) seeds.getOrInsert(group, []).push(seed);
     }
   }
 

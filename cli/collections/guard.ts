@@ -143,7 +143,7 @@ async function seesVersions(target: Target, owner: Key, key: Key): Promise<boole
 
 /** For a user whose grant has only a part of `prefix`. */
 function hiddenError(prefix: Key): CommandError {
-  const key = Buffer.from(keyToBytes(definitionKeyOf(prefix))).toString("hex");
+  const key = keyToBytes(definitionKeyOf(prefix)).toHex();
   return new CommandError(
     EXIT.refused,
     `permission denied: the write must read whether ${collectionText(prefix)} is a collection, whose indexes it would spoil (write as a user who may read that prefix, or grant read on the keys of its indexes, with --encoding hex --prefix ${key})`,

@@ -33,7 +33,7 @@ export class RecordJson {
 
   keyToJson(key: readonly unknown[]): unknown[] {
     return key.map((element) => {
-      if (element instanceof Uint8Array) return Buffer.from(element).toString("base64");
+      if (element instanceof Uint8Array) return element.toBase64();
       return typeof element === "bigint" || Math.abs(element as number) === Infinity
         ? String(element)
         : element;

@@ -77,7 +77,7 @@ export function tableText(meta: TableMeta): string {
 /** The end of a range of keys. */
 export const bound = (end: Key): string => (end === "" ? "the end" : escaped(end));
 
-export const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
+export const hexOf = (bytes: Uint8Array): string => bytes.toHex();
 export const keyHex = (key: Key): string => hexOf(keyToBytes(key));
 
 export const tableValue = (meta: TableMeta): object => ({

@@ -196,7 +196,6 @@ class StoreSurvey {
   }
 
   #once(name: string, ask: () => Promise<void>): Promise<void> {
-    if (!this.#asked.has(name)) this.#asked.set(name, ask());
-    return this.#asked.get(name)!;
+    return this.#asked.getOrInsertComputed(name, () => ask());
   }
 }

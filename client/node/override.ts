@@ -83,7 +83,7 @@ export function share<
     if (host === undefined) return closeOwn();
     const { ports, supervisor = ports } = host;
     if (owner === undefined && ports !== supervisor) return closeOwn();
-    if (!closedRuns.has(supervisor)) closedRuns.set(supervisor, undefined);
+    closedRuns.getOrInsert(supervisor, undefined);
     for (const other of host.others()) void byProcess.get(other)?.close?.();
     return closeOwn().then(() => void closedRuns.set(supervisor, own));
   };

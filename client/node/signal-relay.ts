@@ -8,9 +8,7 @@ const relays = new WeakMap<Signal, Signal>();
 
 export function relaySignal(signal: Signal): Signal {
   if (!(signal instanceof EventTarget)) return signal;
-  let relay = relays.get(signal);
-  if (relay === undefined) relays.set(signal, (relay = new Relay(signal)));
-  return relay;
+  return relays.getOrInsertComputed(signal, () => new Relay(signal));
 }
 
 /** It listens to its source only while it has listeners itself. */

@@ -218,8 +218,7 @@ class Merge {
   #resolve({ source, path }: Origin): SchemaRead {
     const replaced = this.#replaced;
     const isHere = source.key === replaced?.key && !replaced.hasArrived;
-    const sourceRead = this.#sources.get(source) ?? source.read();
-    this.#sources.set(source, sourceRead);
+    const sourceRead = this.#sources.getOrInsertComputed(source, () => source.read());
     const own = this.#partAt(sourceRead, path)!;
     if (!isHere) return own;
     const atPlace = this.#partAt(replaced, path);
@@ -243,8 +242,7 @@ class Merge {
   }
 
   #partsOf(read: SchemaRead): Map<Path[number], SchemaRead> {
-    if (!this.#parts.has(read)) this.#parts.set(read, partsOf(read));
-    return this.#parts.get(read)!;
+    return this.#parts.getOrInsertComputed(read, () => partsOf(read));
   }
 
   *#objectsIn(read: SchemaRead, path: Path = []): Generator<readonly [Path, SchemaRead], void> {

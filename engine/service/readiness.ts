@@ -57,7 +57,7 @@ export class Readiness {
     this.#graceEndsMs ??= this.#timers.nowMs() + GRACE_MS;
     const isInGrace = this.#timers.nowMs() < this.#graceEndsMs;
     for (const { region } of isInGrace ? engine.replicas(this.#state()) : []) {
-      if (!this.#regions.has(region.id)) this.#regions.set(region.id, false);
+      this.#regions.getOrInsert(region.id, false);
     }
     const finish = (): void => {
       this.#waiting.delete(finish);

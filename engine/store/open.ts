@@ -236,7 +236,7 @@ function applyCommitted(turn: StoreTurn, begun: Begun): void {
     for (const replica of left) {
       const id = regionId(replica);
       done.add(id);
-      if (!begun.has(id)) begun.set(id, replica.region);
+      begun.getOrInsert(id, replica.region);
       drive(turn, replica, { type: "tick" });
     }
   }

@@ -6,7 +6,6 @@ import { existsSync, readFileSync } from "node:fs";
 import { SourceMap, type SourceMapPayload } from "node:module";
 import { basename, dirname, extname, join } from "node:path";
 import { runInThisContext } from "node:vm";
-import { ensure } from "../../sim/base/collections.ts";
 import { isLibrary } from "../callers.ts";
 import { inside } from "../context.ts";
 import { BUILD_OPTIONS, esbuildFor, firstProblem } from "./esbuild.ts";
@@ -45,7 +44,7 @@ type Compiled = CompiledCommonJs | CompiledEsModule;
 const compiled = new Map<string, Compiled>();
 
 export const compile = (file: string): Compiled =>
-  ensure(compiled, file, () => inside.exit(() => compileFile(file)));
+  compiled.getOrInsertComputed(file, () => inside.exit(() => compileFile(file)));
 
 function compileFile(file: string): Compiled {
   if (!/^(?:\.[cm]?[jt]s|\.[jt]sx|\.json|)$/.test(extname(file)))

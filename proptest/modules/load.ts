@@ -1,5 +1,4 @@
 /** A process's `load()`: checks its arguments, and chooses the process whose modules it uses. */
-import { ensure } from "../../sim/base/collections.ts";
 import {
   type ConnectedProcess,
   CONNECTION,
@@ -28,10 +27,11 @@ export function createLoad(): SimulatedProcess["load"] {
     if (caller === undefined) throw new Error("load() works only inside a simulation");
     const isOwners = caller.simulation === owner.simulation && lifeOf(owner.process) !== undefined;
     const here = isOwners ? owner : caller;
-    const ofRun = registries.get(here.simulation) ?? new Map<object, ModuleRegistry>();
-    registries.set(here.simulation, ofRun);
-    const registry = ensure(
-      ofRun,
+    const ofRun = registries.getOrInsertComputed(
+      here.simulation,
+      () => new Map<object, ModuleRegistry>(),
+    );
+    const registry = ofRun.getOrInsertComputed(
       (here.process as ConnectedProcess)[CONNECTION],
       () => new ModuleRegistry(),
     );

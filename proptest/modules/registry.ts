@@ -7,7 +7,6 @@ import { dirname, isAbsolute } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import * as client from "../../client/index.ts";
 import * as embedded from "../../embedded/index.ts";
-import { ensure } from "../../sim/base/collections.ts";
 import { isLibrary, isOurs } from "../callers.ts";
 import { inside } from "../context.ts";
 import { compile, type CompiledCommonJs, type CompiledEsModule } from "./compile.ts";
@@ -66,7 +65,7 @@ export class ModuleRegistry {
 
   #instanceOf(specifier: string, importer: string, kind: ImportKind): Instance {
     const id = this.#shared.has(specifier) ? specifier : resolveModule(specifier, importer, kind);
-    return ensure(this.#instances, id, () => {
+    return this.#instances.getOrInsertComputed(id, () => {
       if (!isAbsolute(id) || id.endsWith(".node") || isOurs(id))
         return existing(this.#external(id));
       const compiled = compile(id);
@@ -143,7 +142,7 @@ export class ModuleRegistry {
             ...(!compiled.isDeclared && { module: Object.freeze({ filename: file, parent: {} }) }),
           },
       instanceOf: (specifier) =>
-        ensure(imported, specifier, () => this.#instanceOf(specifier, file, "import")),
+        imported.getOrInsertComputed(specifier, () => this.#instanceOf(specifier, file, "import")),
     });
   }
 

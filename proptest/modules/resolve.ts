@@ -6,7 +6,6 @@ import { realpathSync, statSync } from "node:fs";
 import { createRequire, isBuiltin } from "node:module";
 import { dirname, extname, isAbsolute, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { ensure } from "../../sim/base/collections.ts";
 import { isLibrary } from "../callers.ts";
 import { inside } from "../context.ts";
 import { BUILD_OPTIONS, esbuildFor, firstProblem } from "./esbuild.ts";
@@ -37,7 +36,7 @@ export function findModule(
   if (isBuiltin(specifier)) return specifier.replace(/^(?:node:)?/, "node:");
   if (specifier === "rutile/client" || specifier === "rutile/embedded") return specifier;
   const path = specifier.startsWith("file:") ? fileURLToPath(specifier) : specifier;
-  return ensure(resolved, `${kind}\0${importer}\0${path}`, () => ({
+  return resolved.getOrInsertComputed(`${kind}\0${importer}\0${path}`, () => ({
     id: inside.exit(() => findFile(path, importer, kind)),
   })).id;
 }

@@ -1,6 +1,5 @@
 /** Weighs keys by how much a failure concerns them. That decides only what its message shows. */
 import type { Key } from "../../engine/base/bytes.ts";
-import { ensure } from "../../sim/base/collections.ts";
 import { type Activity, isWrite, keysOf, writtenBy } from "./activity.ts";
 import { keyText, valueText } from "./text.ts";
 
@@ -49,7 +48,7 @@ export class Concern {
     );
     const weights = new Map<string, number>();
     return shared.map((words) =>
-      ensure(weights, words.join(), () => {
+      weights.getOrInsertComputed(words.join(), () => {
         const alike = shared.filter((other) => words.every((word) => other.includes(word)));
         return (NAMED * words.length) / Math.sqrt(alike.length);
       }),

@@ -28,7 +28,7 @@ export function shortestCycle<Node>(
   const reachedBy = new Map(graph.get(start));
   for (const node of reachedBy.keys()) {
     if (reachedBy.has(start)) break;
-    for (const [to, edge] of graph.get(node) ?? []) if (!reachedBy.has(to)) reachedBy.set(to, edge);
+    for (const [to, edge] of graph.get(node) ?? []) reachedBy.getOrInsert(to, edge);
   }
   if (!reachedBy.has(start)) return undefined;
   const cycle = [reachedBy.get(start)!];

@@ -1,5 +1,4 @@
 /** Merges a program's activities into the log of its run. Each stands where it has ended. */
-import { ensure } from "../../sim/base/collections.ts";
 import { formatLine, type Line, seconds } from "../../sim/base/trace/trace.ts";
 import { transactionAuthors } from "../../sim/checkers/authors.ts";
 import { commitLines } from "../../sim/frontends/proptest/story.ts";
@@ -41,7 +40,7 @@ export function entriesOf(
     const text = `${process}: ${headOf(activity)}`;
     const line = formatLine({ timeUs: last.timeUs, topic: "client", text });
     const entry = { line, activity, isAdded: true, isUncertain: state === "committing" };
-    ensure(before, Math.min(last.lines, lines.length), () => []).push(entry);
+    before.getOrInsertComputed(Math.min(last.lines, lines.length), () => []).push(entry);
   }
   const merged = lines.flatMap((line, index) => [
     ...(before.get(index) ?? []),

@@ -1,6 +1,5 @@
 /** Folds the polls and other repetitions in a log. */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
-import { ensure } from "../../sim/base/collections.ts";
 import { sourceOf } from "../callers.ts";
 import type { Activity } from "./activity.ts";
 import type { Entry } from "./entries.ts";
@@ -24,7 +23,7 @@ export function repeatsOf(
   for (const entry of entries) {
     const { activity } = entry;
     const process = processOf(entry);
-    const known = ensure(recent, process, () => new Map());
+    const known = recent.getOrInsertComputed(process, () => new Map());
     const reads = activity && readsOf(activity);
     const request = textOf(entry) + (reads ?? "");
     const result = reads === undefined ? "" : resultOf(activity!);
@@ -55,7 +54,8 @@ export function similarFaultsOf(entries: readonly Entry[]): Map<Entry, Entry[]> 
   for (const entry of entries) {
     if (entry.activity !== undefined) activities += 1;
     const kind = kindOf(textOf(entry));
-    if (kind !== undefined) ensure(groups, `${activities} ${kind}`, () => []).push(entry);
+    if (kind !== undefined)
+      groups.getOrInsertComputed(`${activities} ${kind}`, () => []).push(entry);
   }
   const remaining = new Map(entries.map((entry): [Entry, Entry[]] => [entry, []]));
   for (const group of groups.values()) {

@@ -67,7 +67,7 @@ export class Review implements Reviewer, Explainer {
   start(world: World): void {
     const recording = (this.#recording = new Recording(world));
     on(world, COMMIT_ARCHIVED, (_, { commitTs }) => {
-      if (!this.#appliedUs.has(commitTs)) this.#appliedUs.set(commitTs, world.timeUs);
+      this.#appliedUs.getOrInsert(commitTs, world.timeUs);
     });
     on(world, CLIENT_CREATED, (_, process, target, facts) => {
       if (facts !== undefined) recordTransaction(recording, process, target as Transaction, facts);

@@ -5,7 +5,6 @@
 import { type Key, keyAfter } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import { decodeLock } from "../../engine/mvcc/record/lock.ts";
-import { ensure } from "../../sim/base/collections.ts";
 import {
   type ArchivedVersion,
   archiveOf,
@@ -41,7 +40,8 @@ export class Versions {
     for (const { encoded, versions } of this.#archive.keys.values()) {
       for (const version of versions) {
         this.#commitTimestamps.set(version.startTs, version.commitTs);
-        if (version.type !== "lock") ensure(this.#changes, encoded, () => []).push(version);
+        if (version.type !== "lock")
+          this.#changes.getOrInsertComputed(encoded, () => []).push(version);
       }
     }
     for (const { record } of this.#archive.heldLocks.values()) {

@@ -5,7 +5,6 @@ import { keyOf } from "../../client/core/bytes.ts";
 import type { WatchEvent, WatchOptions } from "../../client/core/feed/watch.ts";
 import { rangeOf } from "../../client/core/routing/paging.ts";
 import type { TxnClient } from "../../client/core/txn/txn-client.ts";
-import { ensure } from "../../sim/base/collections.ts";
 import { type Life, lifeOf } from "../../sim/frontends/proptest/supervisor.ts";
 import { captureStack } from "../callers.ts";
 import { inside } from "../context.ts";
@@ -102,7 +101,8 @@ export function missedWrites(
 ): MissedWrite[] {
   const byProcess = new Map<string, Watching[]>();
   for (const one of watches)
-    if (activities.includes(one.start)) ensure(byProcess, one.start.process, () => []).push(one);
+    if (activities.includes(one.start))
+      byProcess.getOrInsertComputed(one.start.process, () => []).push(one);
   const commits = activities.filter((one) => versions.commitTsOf(one) !== undefined);
   return [...byProcess].flatMap(([process, all]) => {
     const own = activities.filter((one) => one.process === process);

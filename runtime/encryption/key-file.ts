@@ -24,7 +24,7 @@ export function readKeyFile(path: string): Uint8Array | string {
     if (text.length !== DIGITS) return malformed(`it has ${text.length}`);
     // Data is about to depend on the key, and the program that wrote it may not have synced it.
     syncFile(path);
-    return new Uint8Array(Buffer.from(text, "hex"));
+    return Uint8Array.fromHex(text);
   } catch (error) {
     const action = (error as NodeJS.ErrnoException).syscall === "fsync" ? "sync" : "read";
     return `cannot ${action} the key file ${path}: ${problemOf(error)}`;

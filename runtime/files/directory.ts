@@ -5,7 +5,6 @@
  */
 import {
   accessSync,
-  closeSync,
   constants,
   existsSync,
   fstatSync,
@@ -15,6 +14,7 @@ import {
   statSync,
 } from "node:fs";
 import { dirname } from "node:path";
+import { openDescriptor } from "../descriptor.ts";
 import { directoryMode } from "../file-modes.ts";
 import { inheritOwnerDown } from "../file-owner.ts";
 import { HAS_STABLE_DEVICE_IDS, SYNCS_DIRECTORIES } from "../system.ts";
@@ -85,12 +85,8 @@ export function leadsTo(path: string, fd: number): boolean {
 /** Makes the directory's entries durable, if the system can. */
 export function syncEntries(directory: Directory): void {
   if (!SYNCS_DIRECTORIES) return;
-  const fd = openSync(pathOf(directory), "r");
-  try {
-    fsyncSync(fd);
-  } finally {
-    closeSync(fd);
-  }
+  using file = openDescriptor(pathOf(directory), "r");
+  fsyncSync(file.fd);
 }
 
 /** Makes the directory and those above it, durably. */

@@ -2,8 +2,9 @@
  * Hides a new data directory from git, and from the tools that read its `.gitignore` when they scan
  * a project. The file names only the database's own files, so it hides none that a user adds.
  */
-import { closeSync, openSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { openDescriptor } from "../descriptor.ts";
 import { isFileBrowserEntry } from "../system.ts";
 import { CLAIM_PREFIX } from "./claims.ts";
 import { leadsTo, pathOf, type PinnedDirectory } from "./directory.ts";
@@ -59,23 +60,17 @@ export function hideFiles(
 }
 
 function isWorkingDirectory(directory: string): boolean {
-  const fd = openSync(directory, "r");
-  try {
-    return leadsTo(".", fd);
-  } finally {
-    closeSync(fd);
-  }
+  using file = openDescriptor(directory, "r");
+  return leadsTo(".", file.fd);
 }
 
 function writeNew(path: string, text: string): void {
-  const fd = openSync(path, "wx");
+  using file = openDescriptor(path, "wx");
   try {
-    writeFileSync(fd, text);
+    writeFileSync(file.fd, text);
     inheritOwner(path);
   } catch (error) {
     rmSync(path);
     throw error;
-  } finally {
-    closeSync(fd);
   }
 }

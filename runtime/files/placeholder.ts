@@ -110,11 +110,7 @@ async function sizeOf(path: string): Promise<number> {
 async function grow(path: string, bytes: number): Promise<void> {
   // Zeros would take no space on a file system that compresses.
   const chunk = await util().promisify(randomBytes)(CHUNK_BYTES);
-  const file = await open(path, "a", createMode(path));
+  await using file = await open(path, "a", createMode(path));
   inheritOwner(path);
-  try {
-    for (let written = 0; written < bytes; written += CHUNK_BYTES) await file.write(chunk);
-  } finally {
-    await file.close();
-  }
+  for (let written = 0; written < bytes; written += CHUNK_BYTES) await file.write(chunk);
 }

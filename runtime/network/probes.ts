@@ -20,7 +20,7 @@ export function createProbe(tls: NodeTls | undefined): Probe {
   };
   return (address, maxAgeMs, done) => {
     if (performance.now() < (acceptedMs.get(address) ?? -Infinity) + maxAgeMs) return done(true);
-    if (!attempts.has(address)) attempts.set(address, attempt(address));
+    attempts.getOrInsertComputed(address, () => attempt(address));
     return void attempts.get(address)!.then(done);
   };
 }

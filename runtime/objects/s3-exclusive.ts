@@ -81,7 +81,7 @@ class WriterLock {
       let isFree = true;
       for (const key of await keysFrom(bucket, this.#prefix)) {
         if (key === this.#put.key) continue;
-        if (!abandonedAtMs.has(key)) abandonedAtMs.set(key, performance.now() + 2 * bucket.idleMs);
+        abandonedAtMs.getOrInsertComputed(key, () => performance.now() + 2 * bucket.idleMs);
         if (performance.now() < abandonedAtMs.get(key)!) isFree = false;
         else await bucket.discard(key);
       }

@@ -61,8 +61,7 @@ export class AuditLog {
     const isShared = this.#groups.size >= MAX_GROUPS && !this.#groups.has(own);
     const name = isShared ? message : own;
     const fields = isShared ? { event: message } : { event: message, user, call };
-    const group = this.#groups.get(name) ?? { level, fields, count: 0 };
-    this.#groups.set(name, group);
+    const group = this.#groups.getOrInsertComputed(name, () => ({ level, fields, count: 0 }));
     group.count += 1;
     if (group.count <= LINES) this.write(level, message, event);
   }

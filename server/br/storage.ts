@@ -49,7 +49,7 @@ function openLocal(allowed: readonly AllowedStorage[], given: string): ObjectSto
     (one) => one.type === "local" && isWithin(withSlashes(path), withSlashes(one.path)),
   );
   if (!isAbsolute(given) || root?.type !== "local") return notAllowed(`local://${given}`);
-  if (!threadsByRoot.has(root.path)) threadsByRoot.set(root.path, fileThreads());
+  threadsByRoot.getOrInsertComputed(root.path, () => fileThreads());
   return new LocalStorage(path, threadsByRoot.get(root.path));
 }
 

@@ -3,14 +3,12 @@
  */
 import { createPrivateKey, randomBytes, X509Certificate } from "node:crypto";
 import {
-  closeSync,
   existsSync,
   fchmodSync,
   fchownSync,
   fstatSync,
   fsyncSync,
   mkdirSync,
-  openSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -20,6 +18,7 @@ import {
 } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
+import { openDescriptor } from "../../runtime/descriptor.ts";
 import { syncName } from "../../runtime/durable.ts";
 import { printable } from "../../runtime/printable.ts";
 import { problemOf } from "../../runtime/problem.ts";
@@ -137,14 +136,10 @@ function write(directory: string, files: CertificateFiles, pems: Signing.Pems): 
 /** Writes `path + suffix`. If `path` exists, whoever could read it can read the new file. */
 function writeReplacement(path: string, suffix: string, pem: string, mode: number): void {
   const old = statSync(path, { throwIfNoEntry: false });
-  const fd = openSync(path + suffix, "wx", mode);
-  try {
-    writeFileSync(fd, `${pem.trimEnd()}\n`);
-    if (old !== undefined) copyAccess(fd, old, path);
-    fsyncSync(fd);
-  } finally {
-    closeSync(fd);
-  }
+  using file = openDescriptor(path + suffix, "wx", mode);
+  writeFileSync(file.fd, `${pem.trimEnd()}\n`);
+  if (old !== undefined) copyAccess(file.fd, old, path);
+  fsyncSync(file.fd);
 }
 
 function copyAccess(fd: number, old: Stats, path: string): void {

@@ -255,7 +255,7 @@ function readMembers(
       return { ok: false, detail };
     }
     const name = match[1] ?? "";
-    urls.set(name, [...(urls.get(name) ?? []), `${scheme}://${formatAddress(address)}`]);
+    urls.getOrInsert(name, []).push(`${scheme}://${formatAddress(address)}`);
   }
   if (!urls.has(self)) {
     return { ok: false, detail: `--initial-cluster does not name this member, ${self}` };

@@ -26,8 +26,6 @@ export const platformPorts: EvalPorts = {
 function memoized<Name, Result>(load: (name: Name) => Result): (name: Name) => Result {
   const loaded = new Map<Name, Result>();
   return (name) => {
-    const result = loaded.get(name) ?? load(name);
-    loaded.set(name, result);
-    return result;
+    return loaded.getOrInsertComputed(name, () => load(name));
   };
 }

@@ -1,6 +1,6 @@
 /**
- * Named time zones for the coprocessor, from the database that Node ships with `Intl`. A look-up
- * there is slow, so offsets are cached by day. No zone changes its offset twice in one day.
+ * Named time zones for the coprocessor, from the database that Node ships with `Temporal`. A
+ * look-up there is slow, so offsets are cached by day. No zone changes its offset twice in one day.
  */
 import { findTransition } from "../../engine/coprocessor/evaluation/zone.ts";
 import type { Zone } from "../../engine/coprocessor/evaluation/zone.ts";
@@ -22,7 +22,7 @@ const zones = new Map<string, Zone>();
 export function platformZones(name: string): Zone | undefined {
   const known = zones.get(name);
   if (known !== undefined) return known;
-  const found = intlZone(name.replace(/^posix\//, ""));
+  const found = temporalZone(name.replace(/^posix\//, ""));
   if (found === undefined) return undefined;
   if (zones.size >= MAX_CACHED_ZONES) zones.clear();
   const zone = cachedByDay(found);
@@ -30,22 +30,16 @@ export function platformZones(name: string): Zone | undefined {
   return zone;
 }
 
-function intlZone(timeZone: string): Zone | undefined {
-  let format: Intl.DateTimeFormat;
+function temporalZone(timeZone: string): Zone | undefined {
+  const timeAt = (unixSeconds: number): Temporal.ZonedDateTime =>
+    new Temporal.ZonedDateTime(BigInt(unixSeconds) * 1_000_000_000n, timeZone);
   try {
-    format = new Intl.DateTimeFormat("en-US", { timeZone, timeZoneName: "longOffset" });
+    timeAt(0);
   } catch (error) {
     if (error instanceof RangeError) return undefined;
     throw error;
   }
-  return {
-    offsetAt(unixSeconds) {
-      const match = /GMT(\D)(\d+):(\d+)(?::(\d+))?/.exec(format.format(unixSeconds * 1000));
-      if (match === null) return 0;
-      const seconds = Number(match[2]) * 3600 + Number(match[3]) * 60 + Number(match[4] ?? 0);
-      return match[1] === "+" ? seconds : -seconds;
-    },
-  };
+  return { offsetAt: (unixSeconds) => timeAt(unixSeconds).offsetNanoseconds / 1e9 };
 }
 
 function cachedByDay(zone: Zone): Zone {

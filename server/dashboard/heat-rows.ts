@@ -19,7 +19,10 @@ const MAX_INNER_ROWS = 48;
 const BOUND_BYTES = 192;
 
 export const boundOf = (key: Key): string =>
-  Buffer.from(keyToBytes(key.slice(0, BOUND_BYTES) as Key)).toString("base64url");
+  keyToBytes(key.slice(0, BOUND_BYTES) as Key).toBase64({
+    alphabet: "base64url",
+    omitPadding: true,
+  });
 
 /**
  * The rows between two bounds, of which an empty one is none. Without `sampledKeys`, rows are whole

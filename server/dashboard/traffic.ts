@@ -67,8 +67,7 @@ export class TrafficMeter {
     const sums: Load[] = [];
     for (const peer of stats.peerStats.slice(0, MAX_LISTED)) {
       if (totals.listed.size >= MAX_LISTED && !totals.listed.has(peer.regionId)) continue;
-      const sum = totals.listed.get(peer.regionId) ?? zeroLoad();
-      totals.listed.set(peer.regionId, sum);
+      const sum = totals.listed.getOrInsertComputed(peer.regionId, () => zeroLoad());
       const load = loadFrom(peer.queryStats, peer.readBytes, peer.writtenBytes);
       addLoad(sum, load);
       addLoad(rest, load, -1);

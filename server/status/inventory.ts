@@ -18,5 +18,5 @@ export function serveInventory(
   const position = hexKey(query.get("from"), "from");
   const page = inventoryPage(state, tables, readClocks(), position);
   if (page === undefined) return json("the store has never joined a cluster", 409);
-  return json({ inventory: Buffer.from(StoreInventory.encode(page)).toString("base64") });
+  return json({ inventory: StoreInventory.encode(page).toBase64() });
 }

@@ -106,8 +106,9 @@ export function joinMetrics(pages: readonly string[]): string {
       const lines = family.split("\n").filter((line) => line !== "");
       const name = lines[0]?.split(" ")[2];
       if (name === undefined) continue;
-      const joined = families.get(name) ?? lines.filter((line) => line.startsWith("#"));
-      families.set(name, joined);
+      const joined = families.getOrInsertComputed(name, () =>
+        lines.filter((line) => line.startsWith("#")),
+      );
       for (const line of lines) {
         if (line.startsWith("#")) continue;
         joined.push(

@@ -82,12 +82,13 @@ function archiveEntries(applier: Applier, applied: number = applier.replica.appl
   const { regions, commits, unknown } = archiveOf(world);
   const { version } = epochOf(region);
   const range = { start: region.startKey, end: region.endKey };
-  let known = regions.get(region.id);
-  if (known === undefined) {
-    known = { applied: raft.log.base, version: -1, ranges: new Map(), commitsBefore: new Map() };
-    regions.set(region.id, known);
-  }
-  if (!known.ranges.has(version)) known.ranges.set(version, range);
+  const known = regions.getOrInsertComputed(region.id, () => ({
+    applied: raft.log.base,
+    version: -1,
+    ranges: new Map(),
+    commitsBefore: new Map(),
+  }));
+  known.ranges.getOrInsert(version, range);
   if (applied < known.applied) return;
   // Entries escape the archive only if they were applied by a replica that a fault has damaged.
   if (

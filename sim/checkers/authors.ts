@@ -20,7 +20,6 @@ import { DataFileCursor } from "../../engine/storage/backup-file/reader.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { Pair_OP, type WriteBatch } from "../../engine/protocol/gen/import_sstpb.ts";
 import { encodeMemcomparable } from "../../engine/base/memcomparable.ts";
-import { ensure } from "../base/collections.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 
 /** The mutation that a transaction has requested for one key. */
@@ -198,7 +197,7 @@ export function noteEvent(
 }
 
 const ensureAuthor = (authors: Authors, client: string, startTs: bigint): Author =>
-  ensure(authors, startTs, () => ({
+  authors.getOrInsertComputed(startTs, () => ({
     startTs,
     client,
     writes: new Map(),

@@ -5,7 +5,6 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import type { PeerId } from "../../engine/base/ids.ts";
 import type { RaftState } from "../../engine/raft/state.ts";
-import { ensure } from "../base/collections.ts";
 import { eventType, type EventType, type PerRun, perRun } from "../kernel/run-state.ts";
 import type { Subject } from "../kernel/violation.ts";
 import type { Machine, World } from "../kernel/world.ts";
@@ -77,7 +76,7 @@ export const groupChecker: PerRun<GroupChecker> = perRun(() => ({ groups: new Ma
 export const entryKey = (index: number, term: number): number => term * 0x100000000 + index;
 
 export const groupOf = (checker: GroupChecker, region: number): Group =>
-  ensure(checker.groups, region, () => ({
+  checker.groups.getOrInsertComputed(region, () => ({
     region,
     leaders: new Map(),
     entries: new Map(),
@@ -89,7 +88,7 @@ export const groupOf = (checker: GroupChecker, region: number): Group =>
   }));
 
 export const memberOf = (group: Group, peer: PeerId, machine: Machine): Member =>
-  ensure(group.members, peer, () => ({
+  group.members.getOrInsertComputed(peer, () => ({
     peer,
     machine,
     raft: undefined,

@@ -3,7 +3,6 @@
  * stays open (its end is Infinity) until its answer comes, and for ever where none comes. A history
  * that is not linearizable is told in words.
  */
-import { ensure } from "../base/collections.ts";
 import { seconds } from "../base/trace/trace.ts";
 import type { ClientOperation } from "../kernel/violation.ts";
 import { checkKey, type Operation } from "./linearizability.ts";
@@ -65,7 +64,7 @@ export function invoke(
     refused: false,
     endUs: Infinity,
   };
-  ensure(history.keys, key, () => []).push(record);
+  history.keys.getOrInsertComputed(key, () => []).push(record);
   return record;
 }
 
@@ -99,7 +98,7 @@ export function countOutcome(
     history.succeeded += 1;
     history.succeededUs = timeUs;
   }
-  ensure(history.counts, kind, () => ({ ok: 0, refused: 0, unknown: 0 }))[outcome] += 1;
+  history.counts.getOrInsertComputed(kind, () => ({ ok: 0, refused: 0, unknown: 0 }))[outcome] += 1;
   noteOutcome(decisions, client, kind, outcome);
 }
 

@@ -14,7 +14,6 @@ import * as tree from "../../engine/base/tree.ts";
 import { DENIED } from "../../engine/protocol/status.ts";
 import { epochOf, isInitialized, overlaps } from "../../engine/region/descriptor.ts";
 import type { Replica } from "../../engine/region/replica.ts";
-import { ensure } from "../base/collections.ts";
 import type { Outcome, StoreMachine, World } from "../kernel/world.ts";
 import { reached } from "../cluster/coverage-points.ts";
 import { narrateNow } from "../base/trace/trace.ts";
@@ -132,7 +131,7 @@ function checkSource(world: World, replica: Replica): void {
   const { region, peer, merge } = replica;
   const { prepared } = mergeChecker(world);
   const attempt = `${region.id}/${epochOf(region).version}`;
-  const flushed = ensure(prepared, attempt, () => new Set());
+  const flushed = prepared.getOrInsertComputed(attempt, () => new Set());
   if (isMergeFlushed(replica)) flushed.add(peer.id);
   if (merge?.phase !== "sealed") return;
   for (const { id, storeId } of region.peers) {

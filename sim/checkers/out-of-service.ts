@@ -10,7 +10,6 @@ import { isDetached } from "../../engine/region/detached.ts";
 import { type Replica, storeOf } from "../../engine/region/replica.ts";
 import { durableSequence, sequenceOfNow } from "../../engine/storage/log/state.ts";
 import type { StoreState } from "../../engine/store/state.ts";
-import { ensure } from "../base/collections.ts";
 import {
   damagedReplicas,
   wasDamagedSince,
@@ -47,7 +46,9 @@ export function watchReplicasOutOfService(world: World): void {
       if (one.store !== machine.id || one.repairedAt !== Infinity) continue;
       // The records of the repair, or of the replica's removal, must be synced too.
       if (mayBeQuarantined(after, one)) repairBatches.delete(one);
-      else if (ensure(repairBatches, one, () => sequenceOfNow(log)) <= durableSequence(log))
+      else if (
+        repairBatches.getOrInsertComputed(one, () => sequenceOfNow(log)) <= durableSequence(log)
+      )
         one.repairedAt = world.events;
     }
   });

@@ -5,7 +5,6 @@ import type { Ticket } from "../../engine/base/ids.ts";
 import type { PlacementState } from "../../engine/placement/state.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { StorageState } from "../../engine/storage/state.ts";
-import { ensure } from "../base/collections.ts";
 import type { World, Machine } from "../kernel/world.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 
@@ -100,7 +99,7 @@ export const publishedOf: PerRun<Published> = perRun(() => ({
 }));
 
 export const groupRecord = (world: World, region: number): GroupRecord =>
-  ensure(publishedOf(world).groups, region, () => ({
+  publishedOf(world).groups.getOrInsertComputed(region, () => ({
     commit: 0,
     responses: new Map(),
     readFloors: new Map(),
@@ -111,9 +110,15 @@ export const groupRecord = (world: World, region: number): GroupRecord =>
   }));
 
 export function responsesOf({ responses }: GroupRecord, peer: number, term: number): Responses {
-  const byTerm = ensure(responses, peer, () => new Map());
+  const byTerm = responses.getOrInsertComputed(peer, () => new Map());
   const sentAt = Number.MIN_SAFE_INTEGER;
-  return ensure(byTerm, term, () => ({ vote: 0, preVotes: new Set(), index: 0, round: 0, sentAt }));
+  return byTerm.getOrInsertComputed(term, () => ({
+    vote: 0,
+    preVotes: new Set(),
+    index: 0,
+    round: 0,
+    sentAt,
+  }));
 }
 
 export function processRecord(world: World, machine: Machine): ProcessRecord {

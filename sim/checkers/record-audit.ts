@@ -8,7 +8,6 @@
 import { equalBytes, escaped, type Key } from "../../engine/base/bytes.ts";
 import { isChange, type Write } from "../../engine/mvcc/record/write.ts";
 import { view as viewOf } from "../../engine/store/query.ts";
-import { ensure } from "../base/collections.ts";
 import type { World } from "../kernel/world.ts";
 import {
   type Author,
@@ -193,9 +192,9 @@ function judgeKey(
 
 function note({ committed, rolledBack }: TxnStatuses, key: Key, { commitTs, write }: Record): void {
   if (write.type !== "rollback")
-    ensure(committed, write.startTs, () => new Map()).set(key, commitTs);
+    committed.getOrInsertComputed(write.startTs, () => new Map()).set(key, commitTs);
   if (write.type === "rollback" || write.overlappedRollback)
-    ensure(rolledBack, commitTs, () => new Set()).add(key);
+    rolledBack.getOrInsertComputed(commitTs, () => new Set()).add(key);
 }
 
 function judgeVersion(

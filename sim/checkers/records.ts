@@ -6,7 +6,6 @@ import { decodeLock, type Lock } from "../../engine/mvcc/record/lock.ts";
 import { decodeWrite, type Write } from "../../engine/mvcc/record/write.ts";
 import type { ColumnFamily } from "../../engine/storage/types.ts";
 import type { KvView } from "../../engine/storage/view.ts";
-import { ensure } from "../base/collections.ts";
 
 /** One write record, with the value it gives its key. */
 export interface Record {
@@ -42,7 +41,7 @@ export function recordsOf(
 ): readonly KeyRecords[] | string {
   const found = new Map<Key, Found>();
   const of = (encoded: Key): Found =>
-    ensure(found, encoded, () => ({ writes: [], lock: undefined, values: new Map() }));
+    found.getOrInsertComputed(encoded, () => ({ writes: [], lock: undefined, values: new Map() }));
   for (const [stored, bytes] of entries(view, "lock", range)) {
     const decoded = decodeLock(bytes);
     if (!decoded.ok) return `a lock is ${decoded.reason} at byte ${decoded.offset}`;

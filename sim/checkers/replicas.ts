@@ -8,7 +8,6 @@ import { equalBytes, escaped, type Key } from "../../engine/base/bytes.ts";
 import type { KvCursor, KvView } from "../../engine/storage/view.ts";
 import { COLUMN_FAMILIES, type ColumnFamily } from "../../engine/storage/types.ts";
 import type { TableCache } from "../../engine/storage/table/cache.ts";
-import { ensure } from "../base/collections.ts";
 import type { Placed } from "../cluster/replicas.ts";
 import type { World } from "../kernel/world.ts";
 import { maxTimestamp, type Timestamp, ZERO_TIMESTAMP } from "../../engine/base/timestamp.ts";
@@ -74,7 +73,7 @@ export function watchReplicaData(world: World): void {
 /** A replica has reached an applied index. */
 export function replicaApplied(world: World, applied: Applied): void {
   const replicas = replicaChecker(world);
-  const states = ensure(replicas.states, applied.region, () => []);
+  const states = replicas.states.getOrInsertComputed(applied.region, () => []);
   const other = states.find((one) => one.index === applied.index);
   if (other === undefined) {
     states.push(applied);

@@ -2,7 +2,6 @@
 import { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { Peer, Region } from "../../engine/protocol/gen/metapb.ts";
 import type { Replica } from "../../engine/region/replica.ts";
-import { ensure } from "../base/collections.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import * as idMap from "../../engine/base/id-map.ts";
 
@@ -25,7 +24,7 @@ export function placedReplicas(world: World): ReadonlyMap<number, readonly Place
   for (const machine of world.stores) {
     const replicas = machine.state === undefined ? machine.seen.values() : replicasOf(machine);
     for (const replica of replicas)
-      ensure(regions, replica.region.id, () => []).push({ machine, replica });
+      regions.getOrInsertComputed(replica.region.id, () => []).push({ machine, replica });
   }
   return regions;
 }

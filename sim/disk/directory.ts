@@ -3,7 +3,6 @@
  * change of the directory that was not synced survives or does not, each by itself.
  */
 import type { FileName } from "../../engine/storage/disk.ts";
-import { ensure } from "../base/collections.ts";
 import { Content, type Random } from "./content.ts";
 
 /** A change that no sync of the directory has made durable. A rename has both parts. */
@@ -52,7 +51,8 @@ export class Directory {
   /** A directory with the same future, which shares no state with this one. */
   clone(): Directory {
     const copies = new Map<Content, Content>();
-    const copy = (content: Content): Content => ensure(copies, content, () => content.clone());
+    const copy = (content: Content): Content =>
+      copies.getOrInsertComputed(content, () => content.clone());
     const directory = new Directory();
     for (const [file, content] of this.#files) directory.#files.set(file, copy(content));
     for (const [file, content] of this.#durable) directory.#durable.set(file, copy(content));

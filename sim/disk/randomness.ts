@@ -2,7 +2,6 @@
  * Random streams of one disk. `disk/MACHINE/LANE/N` decides latency and failures of a lane's N-th
  * write. Jobs share the lane `job`.
  */
-import { ensure } from "../base/collections.ts";
 import { baseOf, type Decisions, isDrawn } from "../base/decisions/decisions.ts";
 import { MEDIAN, type QuickRandom, quickRandom, type Random } from "../base/random.ts";
 import type { Track } from "./tracks.ts";
@@ -42,7 +41,7 @@ function next(
   purpose: string,
 ): Random {
   const lane = typeof track === "string" ? track : "job";
-  const own = ensure(series, lane + purpose, () => {
+  const own = series.getOrInsertComputed(lane + purpose, () => {
     const id = `${name}/${lane}`;
     decisions.decisionLog?.series.add(id);
     return { base: baseOf(decisions, id + purpose), drawn: isDrawn(decisions, id), count: 0 };

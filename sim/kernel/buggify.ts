@@ -60,7 +60,8 @@ export function drawSites(
 export function buggify(world: World, { node, name }: Machine, site: Site): boolean {
   const live = liveSites(world).get(site);
   if (live === undefined || world.phase !== "safety") return false;
-  const random = live.draws.get(node) ?? seededDraws(world.decisions, `buggify/${site}/${name}`);
-  live.draws.set(node, random);
+  const random = live.draws.getOrInsertComputed(node, () =>
+    seededDraws(world.decisions, `buggify/${site}/${name}`),
+  );
   return chance(random, live.rate);
 }

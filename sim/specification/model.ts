@@ -1,5 +1,5 @@
 /** What the database holds at each timestamp, and what a read returns there. */
-import { ensure, firstOf } from "../base/collections.ts";
+import { firstOf } from "../base/collections.ts";
 import {
   type Pair,
   type Read,
@@ -22,7 +22,8 @@ export class Model {
     const sorted = versions.toSorted(
       (a, b) => ascending(a.key, b.key) || ascending(a.commitTs, b.commitTs),
     );
-    for (const version of sorted) ensure(this.#versions, version.key, () => []).push(version);
+    for (const version of sorted)
+      this.#versions.getOrInsertComputed(version.key, () => []).push(version);
   }
 
   keys(has: Selection): string[] {

@@ -123,7 +123,7 @@ async function locking<T>(
   run: (options: OptionsOf<Transaction["put"]>) => Promise<T>,
 ): Promise<T> {
   const { pessimistic = false, isolation } = attempt.options;
-  for (const key of keys) if (!attempt.locks.has(key)) attempt.locks.set(key, caller.open());
+  for (const key of keys) attempt.locks.getOrInsertComputed(key, () => caller.open());
   const { claim } = attempt;
   for (const key of keys) claim.keys.add(key);
   claim.lifeMs = Math.max(claim.lifeMs, options.expireInMs ?? 0);

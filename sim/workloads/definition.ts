@@ -77,7 +77,7 @@ export type Shared<Params, State> = (context: ClientContext<Params>) => State;
 export function sharedState<Params, State>(create: Shared<Params, State>): Shared<Params, State> {
   return (context) => {
     const states = context.world.moduleStates;
-    if (!states.has(create)) states.set(create, create(context) as object);
+    states.getOrInsertComputed(create, () => create(context) as object);
     return states.get(create) as State;
   };
 }

@@ -5,7 +5,6 @@
 import { inRange, Key, keyFromBytes, keyToBytes, prefixEnd } from "../../engine/base/bytes.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import { Pair, Pair_OP, type WriteBatch } from "../../engine/protocol/gen/import_sstpb.ts";
-import { ensure } from "../base/collections.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
 import { below, between, pick, type Random } from "../base/random.ts";
 import { noteIngestion, transactionAuthors } from "../checkers/authors.ts";
@@ -199,7 +198,7 @@ class Importer {
 
   #record(commitTs: bigint, { key, op, value }: Pair): void {
     const version = { commitTs, value: op === Pair_OP.Delete ? undefined : textOf(value) };
-    const all = ensure(this.#versions, key, () => []);
+    const all = this.#versions.getOrInsertComputed(key, () => []);
     all.push(version);
     all.sort((a, b) => Number(b.commitTs - a.commitTs));
   }

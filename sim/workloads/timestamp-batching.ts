@@ -20,8 +20,10 @@ export function batchingTimestamps(ports: Ports): Ports {
     };
   const pd: Transport["pd"] = async (endpoint, call, options) => {
     if (call.method !== "Tso") return transport.pd(endpoint, call, options);
-    const batcher = batchers.get(endpoint) ?? new TimestampBatcher(sendTo(endpoint), clock);
-    batchers.set(endpoint, batcher);
+    const batcher = batchers.getOrInsertComputed(
+      endpoint,
+      () => new TimestampBatcher(sendTo(endpoint), clock),
+    );
     const answer = await batcher.ask(call.request, options);
     return answer.ok ? { ok: true, reply: { method: "Tso", response: answer.reply } } : answer;
   };

@@ -78,15 +78,12 @@ export function readAddress(address: string): ReadAddress {
 
 /** Encodes text as base64url. */
 function encode(text: string): string {
-  const bytes = new TextEncoder().encode(text);
-  const letters = Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");
-  return btoa(letters).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+  return new TextEncoder().encode(text).toBase64({ alphabet: "base64url", omitPadding: true });
 }
 
 function decode(packed: string): string | undefined {
   try {
-    const letters = atob(packed.replaceAll("-", "+").replaceAll("_", "/"));
-    const bytes = Uint8Array.from(letters, (one) => one.charCodeAt(0));
+    const bytes = Uint8Array.fromBase64(packed, { alphabet: "base64url" });
     return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
   } catch {
     return undefined;

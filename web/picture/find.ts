@@ -122,8 +122,7 @@ export function search(scene: Scene, text: string): Match[] {
     const one = `${timeline.words[type]}, ${name(arrows.from[index])} → ${name(arrows.to[index])}`;
     const inTerm = term[row] === -1 ? "" : `term ${term[row]} t${term[row]}`;
     const whole = `${one}, ${groupText(group[row] as number)}, ${inTerm}`;
-    let found = known.get(whole);
-    if (found === undefined) known.set(whole, (found = isWanted(whole)));
+    const found = known.getOrInsertComputed(whole, () => isWanted(whole));
     const timeUs = arrows.sentUs[index] as number;
     if (found) matches.push({ timeUs, text: one, choice: { type: "arrow", index } });
   });

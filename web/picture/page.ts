@@ -5,7 +5,7 @@ import { startPage } from "./stage.ts";
 
 async function readTimeline(): Promise<Uint8Array> {
   const text = document.getElementById("film")?.textContent ?? "";
-  const packed = Uint8Array.from(atob(text), (one) => one.charCodeAt(0));
+  const packed = Uint8Array.fromBase64(text);
   const stream = new Blob([packed]).stream().pipeThrough(new DecompressionStream("gzip"));
   return new Uint8Array(await new Response(stream).arrayBuffer());
 }

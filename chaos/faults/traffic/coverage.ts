@@ -151,8 +151,7 @@ function grouped<Name>(sorts: readonly Sort[], nameOf: (sort: Sort) => Name): Ma
   const groups = new Map<Name, Sort[]>();
   for (const sort of sorts) {
     const name = nameOf(sort);
-    if (!groups.has(name)) groups.set(name, []);
-    groups.get(name)!.push(sort);
+    groups.getOrInsert(name, []).push(sort);
   }
   return groups;
 }

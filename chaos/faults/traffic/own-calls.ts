@@ -19,7 +19,7 @@ const PERIODIC: readonly TikvCall["method"][] = [
 /** Equal for the attempts of one call, and for no other. Undefined if the client marks none. */
 export function traceOf({ call, habits }: Exchange): string | undefined {
   const trace = habits.tracesRawCalls ? (call.request as Fields).context?.traceContext : undefined;
-  return trace?.length ? Buffer.from(trace).toString("hex") : undefined;
+  return trace?.length ? trace.toHex() : undefined;
 }
 
 export class OwnCalls {

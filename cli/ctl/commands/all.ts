@@ -186,8 +186,8 @@ const jsonOf = (report: Report): object => ({
           ...finding,
           keys: {
             cf: keys.cf,
-            start: Buffer.from(keyToBytes(keys.start)).toString("hex"),
-            end: Buffer.from(keyToBytes(keys.end)).toString("hex"),
+            start: keyToBytes(keys.start).toHex(),
+            end: keyToBytes(keys.end).toHex(),
           },
         },
   ),

@@ -109,7 +109,7 @@ async function recoverPd(flags: RecoverFlags): Promise<void> {
     const loss = checksExpiry ? expiryProblem(inventories, firstMs, Date.now()) : undefined;
     if (loss !== undefined) refuse(loss);
     const rebuilt = heldAtLevel(rebuildCatalog(inventories, survey, floor), level);
-    const body = { catalog: Buffer.from(RebuiltCatalog.encode(rebuilt)).toString("base64") };
+    const body = { catalog: RebuiltCatalog.encode(rebuilt).toBase64() };
     if (flags.dryRun !== true) await pdRequest(connection, PATH, { method: "POST", body });
     print(flags, rebuilt, survey, given.options.tls !== undefined);
   } finally {

@@ -280,7 +280,7 @@ export class ImportedCollections {
 }
 
 function hiddenError(prefix: Key): CommandError {
-  const key = Buffer.from(keyToBytes(definitionKeyOf(prefix))).toString("hex");
+  const key = keyToBytes(definitionKeyOf(prefix)).toHex();
   return new CommandError(
     EXIT.refused,
     `permission denied: the import must read whether ${collectionText(prefix)} is a collection, whose indexes it would spoil (import as a user who may write that prefix, or grant write on the definition alone, with --encoding hex --prefix ${key})`,

@@ -114,7 +114,7 @@ function elementJson(cursor: Cursor): unknown {
     cursor.at = at;
     const value = format.unpack(cursor);
     if (value === undefined) continue;
-    if (value instanceof Uint8Array) return { base64: Buffer.from(value).toString("base64") };
+    if (value instanceof Uint8Array) return { base64: value.toBase64() };
     if (typeof value === "bigint") return { bigint: String(value) };
     if (format !== FLOAT_FORMAT) return value;
     const float = value as number;

@@ -28,9 +28,9 @@ export async function certificateWarnings(
 ): Promise<readonly string[]> {
   const { tls } = connection.options;
   if (tls === undefined) return [];
-  const users = new Map<string, readonly string[]>();
+  const users = new Map<string, string[]>();
   const add = (name: string, warning: string | undefined): void => {
-    if (warning !== undefined) users.set(warning, [...(users.get(warning) ?? []), name]);
+    if (warning !== undefined) users.getOrInsert(warning, []).push(name);
   };
   add("this client", describeExpiry(expiryOf(tls), nowMs));
   for (let at = 0; at < nodes.length; at += PARALLEL_HANDSHAKES) {

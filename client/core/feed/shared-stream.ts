@@ -123,12 +123,14 @@ export class SharedStream {
   }
 
   #regionOf(id: number): IdleRegion<Member> {
-    let region = this.#regions.get(id);
-    if (region === undefined) {
-      region = { id, ts: 0n, round: 0, silentChecks: 0, all: new Set(), awake: new Set() };
-      this.#regions.set(id, region);
-    }
-    return region;
+    return this.#regions.getOrInsertComputed(id, () => ({
+      id,
+      ts: 0n,
+      round: 0,
+      silentChecks: 0,
+      all: new Set(),
+      awake: new Set(),
+    }));
   }
 
   /** Resting watches have no timer for stalls. A store that hangs or is cut off sends nothing. */

@@ -132,12 +132,11 @@ export class Spans {
   }
 
   idleGroup({ idle }: Connection, requestId: bigint): IdleGroup {
-    const group = idle.get(requestId) ?? {
+    const group = idle.getOrInsertComputed(requestId, () => ({
       resolvedTs: ZERO_TIMESTAMP,
       size: 0,
       joining: new Set(),
-    };
-    idle.set(requestId, group);
+    }));
     return group;
   }
 

@@ -180,7 +180,7 @@ export class PessimisticLocks {
     const absent = { value: undefined, expiresAtMs: 0 };
     const unread = { ...absent, unreadAt: forUpdateTs };
     for (const [key, exists] of granted) {
-      if (!this.#held.has(key)) this.#held.set(key, exists ? unread : absent);
+      this.#held.getOrInsert(key, exists ? unread : absent);
       this.#doubtful.delete(key);
     }
     this.#forUpdateTs = maxTimestamp(this.#forUpdateTs, forUpdateTs);

@@ -133,7 +133,7 @@ export function queryRegion(context: CallContext, request: QueryRegionRequest): 
   const note = (info: RegionInfo | undefined): number => {
     if (info === undefined) return 0;
     const { id } = info.region;
-    if (!regionsById.has(id)) regionsById.set(id, RegionResponse.make(fieldsOf(context, info)));
+    regionsById.getOrInsertComputed(id, () => RegionResponse.make(fieldsOf(context, info)));
     return id;
   };
   const keyIdMap = request.keys.map((key) => note(byKey(registry, key)));

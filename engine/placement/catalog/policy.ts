@@ -173,6 +173,7 @@ function editScheduler(
   edit: (scheduler: Draft<SchedulerPolicy>) => void,
 ): Catalog {
   const schedulers = produce(catalog.policy.schedulers, (draft) => {
+    // immer's drafts do not intercept `getOrInsert`.
     if (!draft.has(name)) draft.set(name, { enabled: undefined, pausedUntilMs: 0 });
     edit(draft.get(name)!);
   });

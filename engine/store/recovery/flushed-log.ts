@@ -65,7 +65,7 @@ function entriesByRegion(batches: readonly IntactBatch[]): ReadonlyMap<RegionId,
   const found = new Map<RegionId, Entry[]>();
   for (const record of batches.flatMap(({ records }) => records)) {
     if (record.type !== "append") continue;
-    if (!found.has(record.region)) found.set(record.region, []);
+    found.getOrInsert(record.region, []);
     for (const entry of record.entries) found.get(record.region)!.push(entry);
   }
   return found;

@@ -5,7 +5,6 @@
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import type { Region } from "../../../engine/protocol/gen/metapb.ts";
 import { isSynced } from "../../../engine/store/timestamps/max-ts.ts";
-import { ensure } from "../../base/collections.ts";
 import { STORE_STEPPED } from "../../kernel/events.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
@@ -17,7 +16,7 @@ export function watchMaxTsSyncs(world: World): void {
   /** By store and region, the timestamps that leaders have yet to cover. */
   const owed = new Map<StoreMachine, Map<number, bigint>>();
   on(world, STORE_STEPPED, (_, { machine, after, changes }) => {
-    const floors = ensure(owed, machine, () => new Map<number, bigint>());
+    const floors = owed.getOrInsertComputed(machine, () => new Map<number, bigint>());
     for (const [old, { raft, region }] of changes) {
       if (raft.role !== "leader") continue;
       const isElected = old?.raft.role !== "leader" || old.raft.term !== raft.term;

@@ -9,7 +9,6 @@ import type { KeyError } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { epochOf, isInitialized } from "../../../engine/region/descriptor.ts";
 import type { Replica } from "../../../engine/region/replica.ts";
-import { ensure } from "../../base/collections.ts";
 import { CALL_ENDED, REPLICA_CHANGED, REQUEST_SENT } from "../../kernel/events.ts";
 import { on, type PerRun, perRun } from "../../kernel/run-state.ts";
 import type { Call, Outcome, World } from "../../kernel/world.ts";
@@ -120,7 +119,11 @@ export class CauseLog {
   }
 
   #clientAt(node: number): ClientRecord {
-    return ensure(this.#clients, node, () => ({ replies: 0, lockedUs: new Map(), holders: [] }));
+    return this.#clients.getOrInsertComputed(node, () => ({
+      replies: 0,
+      lockedUs: new Map(),
+      holders: [],
+    }));
   }
 
   #onRequest({ method, request }: TikvCall): void {
@@ -134,7 +137,7 @@ export class CauseLog {
     } else if (method === "KvPrewrite" || (method === "KvPessimisticLock" && request.lockTtl > 0)) {
       const { startVersion, primaryLock: primary, lockTtl } = request;
       const expiresTs = ((startVersion >> 18n) << 18n) + tsAt(lockTtl);
-      const holder = ensure(this.#holders, startVersion, (): Holder => {
+      const holder = this.#holders.getOrInsertComputed(startVersion, (): Holder => {
         return { keys: new Set(), primary, expiresTs, isPessimistic: false, isExposed: false };
       });
       for (const { key } of request.mutations) holder.keys.add(key);

@@ -8,7 +8,6 @@ import type { ClientEvent } from "../../../client/core/events.ts";
 import type { Answer, Direct, Ports } from "../../../client/core/ports.ts";
 import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdReply, TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
-import { ensure } from "../../base/collections.ts";
 import type { World } from "../../kernel/world.ts";
 import { passed, violated } from "../verdict.ts";
 
@@ -233,7 +232,7 @@ class CommitChecker {
   }
 
   #of(startTs: bigint): Knowledge {
-    return ensure(this.#transactions, startTs, () => new Knowledge());
+    return this.#transactions.getOrInsertComputed(startTs, () => new Knowledge());
   }
 }
 

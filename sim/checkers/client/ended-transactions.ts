@@ -10,7 +10,6 @@ import type { Ports } from "../../../client/core/ports.ts";
 import { decodeLock, holdersOf } from "../../../engine/mvcc/record/lock.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { view as viewOf } from "../../../engine/store/query.ts";
-import { ensure } from "../../base/collections.ts";
 import { seconds } from "../../base/trace/trace.ts";
 import { recoveredUs } from "../../cluster/fault-log.ts";
 import { leftOutOf } from "../../cluster/left-out.ts";
@@ -69,7 +68,7 @@ export function withEndChecks(world: World, ports: Ports): Ports {
   };
   const onRequest = ({ method, request }: TikvCall): void => {
     if (method === "KvPessimisticLock" || method === "KvPrewrite")
-      ensure(begun, request.startVersion, () => world.timeUs);
+      begun.getOrInsertComputed(request.startVersion, () => world.timeUs);
     if (method === "KvPessimisticLock" && request.isFirstLock)
       primaries.set(request.startVersion, request.primaryLock);
     else if (method === "KVPessimisticRollback") {

@@ -11,7 +11,6 @@ import { encodeKey } from "../../../engine/mvcc/keys.ts";
 import { decodeLock, holdersOf } from "../../../engine/mvcc/record/lock.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { view as viewOf } from "../../../engine/store/query.ts";
-import { ensure } from "../../base/collections.ts";
 import { EVENT_HANDLED, STORE_STEPPED } from "../../kernel/events.ts";
 import { on, perRun } from "../../kernel/run-state.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
@@ -92,7 +91,7 @@ export function withReleaseChecks(world: World, ports: Ports): Ports {
       if (asked !== undefined) asked.isResolved = true;
     }
     if (startTs !== undefined) {
-      const { keys, asked } = ensure(transactions, startTs, (): Transaction => {
+      const { keys, asked } = transactions.getOrInsertComputed(startTs, (): Transaction => {
         return {
           startTs,
           ports,

@@ -5,7 +5,6 @@
 import type { ClientError } from "../../../client/core/errors.ts";
 import type { Ports, Signal } from "../../../client/core/ports.ts";
 import type { PdCall } from "../../../engine/protocol/services.ts";
-import { ensure } from "../../base/collections.ts";
 import type { World } from "../../kernel/world.ts";
 import { type CheckName, checkName, passed, violated } from "../verdict.ts";
 
@@ -30,7 +29,7 @@ export function withLookupChecks(world: World, name: string, ports: Ports): Port
     const bound = boundOf(call);
     if (bound === undefined) return answering;
     const [subject, most] = bound;
-    const calls = ensure(inFlight, subject, () => new Set<PdCall>()).add(call);
+    const calls = inFlight.getOrInsertComputed(subject, () => new Set<PdCall>()).add(call);
     void answering.then(() => calls.delete(call));
     judge(world, name, calls.size <= most, `has ${calls.size} lookups of ${subject} in flight`);
     return answering;

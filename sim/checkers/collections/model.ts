@@ -137,8 +137,7 @@ export class CollectionHistory {
   }
 
   at(ts: bigint): State {
-    if (!this.#states.has(ts)) this.#states.set(ts, this.#read(ts));
-    return this.#states.get(ts)!;
+    return this.#states.getOrInsertComputed(ts, () => this.#read(ts));
   }
 
   /** Whether `holds` is true at `from`, at `to`, or after a commit between them. */
@@ -159,7 +158,7 @@ export class CollectionHistory {
       if (key > border) entries.set(key, { pointer: keyFromBytes(value), expiresAtMs });
       else if (key === border) definition = parseDefinition(value);
       else {
-        if (!this.#parsed.has(value)) this.#parsed.set(value, parseValue(keyFromBytes(value)));
+        this.#parsed.getOrInsertComputed(value, () => parseValue(keyFromBytes(value)));
         const id = unpacked(key.slice(packed(this.name).length));
         records.set(id, { ...this.#parsed.get(value)!, expiresAtMs });
       }

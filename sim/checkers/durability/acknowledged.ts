@@ -12,7 +12,6 @@ import { tupleEntryIn } from "../../../engine/region/command.ts";
 import { epochOf, isInitialized } from "../../../engine/region/descriptor.ts";
 import { type Replica, regionId } from "../../../engine/region/replica.ts";
 import type { IngestionId } from "../../../engine/storage/lsm/types.ts";
-import { ensure } from "../../base/collections.ts";
 import { type EventType, type PerRun, emit, eventType, perRun } from "../../kernel/run-state.ts";
 import type { World } from "../../kernel/world.ts";
 import type { RaftState } from "../../../engine/raft/state.ts";
@@ -88,7 +87,7 @@ export function noteMember(world: World, state: PlacementState): Acknowledged | 
 }
 
 const addGroup = (world: World, group: number, configuration: Configuration): Acknowledged =>
-  ensure(historiesOf(world).groups, group, () => ({
+  historiesOf(world).groups.getOrInsertComputed(group, () => ({
     group,
     index: 0,
     term: 0,
@@ -127,7 +126,7 @@ function noteEntries(world: World, group: Acknowledged, replica: Replica): void 
       group.dependencies.push({ index, tables: { region, term, id: entry.id } });
     else if (entry.type === "split") {
       for (const child of entry.children)
-        ensure(splits, child.region, () => ({
+        splits.getOrInsertComputed(child.region, () => ({
           parent: region,
           index,
           term,

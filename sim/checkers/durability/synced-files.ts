@@ -14,7 +14,6 @@ import { decodeBatch } from "../../../engine/storage/log/record.ts";
 import { decodeEdit } from "../../../engine/storage/lsm/manifest/edit.ts";
 import type { ApplyState, StagedTables } from "../../../engine/storage/lsm/types.ts";
 import type { Restored } from "../../../engine/storage/types.ts";
-import { ensure } from "../../base/collections.ts";
 import type { Machine } from "../../kernel/world.ts";
 import { type SyncedLog, addRecord, dropSegment } from "./synced-log.ts";
 
@@ -167,7 +166,7 @@ export class SyncedFiles {
     const batch = decodeBatch(payload, this.#wire);
     let takesAway = false;
     for (const record of batch.ok ? batch.value.records : []) {
-      const log = ensure(this.logs, record.region, () => ({ base: 0, entries: [] }));
+      const log = this.logs.getOrInsertComputed(record.region, () => ({ base: 0, entries: [] }));
       takesAway = addRecord(log, record, segment) || takesAway;
       if (log.tombstone?.length === 0) this.logs.delete(record.region);
     }

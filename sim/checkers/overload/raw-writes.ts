@@ -11,7 +11,6 @@ import type { Answer } from "../../../client/core/ports.ts";
 import { overloadOf } from "../../../client/core/routing/route-errors.ts";
 import type { RawPutRequest, RawPutResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
-import { ensure } from "../../base/collections.ts";
 import { STORE_STEPPED } from "../../kernel/events.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { World } from "../../kernel/world.ts";
@@ -57,7 +56,7 @@ export class RawWriteChecker {
     if (call.method !== "RawPut") return;
     const { key } = call.request;
     const text = textOf(call.request);
-    const put = ensure(this.#puts, text, () => ({
+    const put = this.#puts.getOrInsertComputed(text, () => ({
       key,
       attempts: 0,
       startedAt: 0,

@@ -6,7 +6,6 @@ import { escaped } from "../../../engine/base/bytes.ts";
 import type { Context } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { payloadBytes } from "../../../engine/protocol/sizes.ts";
-import { ensure } from "../../base/collections.ts";
 import { readClock } from "../../clock/clock.ts";
 import { reached } from "../../cluster/coverage-points.ts";
 import { type Arrival, REQUEST_ADMITTED, REQUEST_ARRIVED } from "../../cluster/service/events.ts";
@@ -36,7 +35,7 @@ interface Queue {
 export function watchAdmission(world: World): void {
   const queues = new Map<Machine, Queue>();
   const queueOf = (machine: Machine): Queue =>
-    ensure(queues, machine, (): Queue => ({ all: new Map(), begun: new Set() }));
+    queues.getOrInsertComputed(machine, (): Queue => ({ all: new Map(), begun: new Set() }));
   const nowMs = ({ clock }: Machine): number => readClock(clock, world.timeUs).monotonicMs;
   let sequence = 0;
   on(world, SERVER_OPENED, (_, machine) => void queues.delete(machine));

@@ -82,8 +82,7 @@ function interner(): (value: unknown) => string {
     if (known !== undefined) return known;
     const entries = value instanceof Map ? [...value] : Object.entries(value as object);
     const content = entries.map(([name, field]) => `${name}=${idOf(field)}`).join();
-    const id = byContent.get(content) ?? `#${byContent.size}`;
-    byContent.set(content, id);
+    const id = byContent.getOrInsertComputed(content, () => `#${byContent.size}`);
     byObject.set(value, id);
     return id;
   };

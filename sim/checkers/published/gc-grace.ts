@@ -24,7 +24,7 @@ export function checkGrace(step: StoreStep): void {
           ? reply.response.gcStates[0]
           : undefined;
     if (state === undefined) isPollAlone = false;
-    else if (!times.has(state.txnSafePoint)) times.set(state.txnSafePoint, nowMs);
+    else times.getOrInsert(state.txnSafePoint, nowMs);
   }
   // Any other input may complete a snapshot, which brings its sender's point.
   if (!isPollAlone || before.safePoint === undefined || after.safePoint === undefined) return;

@@ -21,7 +21,7 @@ export function recordRaftMessage(
   if (message.type === "read_index_request") {
     const { readFloors } = group;
     const key = `${from}/${message.term}/${message.ticket}`;
-    if (!readFloors.has(key)) readFloors.set(key, group.commit);
+    readFloors.getOrInsert(key, group.commit);
     if (readFloors.size > MAX_READ_FLOORS) readFloors.delete(readFloors.keys().next().value ?? "");
   } else if (message.type === "vote_response") {
     if (!message.granted) return;

@@ -16,7 +16,6 @@ import { ruleSetOf } from "../../../engine/placement/policy/rules.ts";
 import { settingsOf } from "../../../engine/placement/schedule/cluster/view.ts";
 import type { Scheduling } from "../../../engine/placement/schedule/state.ts";
 import type { PlacementState } from "../../../engine/placement/state.ts";
-import { ensure } from "../../base/collections.ts";
 import { type PlacementStep, type Problem, verify } from "../published-step.ts";
 import { etcdStoreProblem, watchingProblem } from "./etcd-accounting.ts";
 
@@ -183,7 +182,7 @@ function keyspaceProblem({ byId, idByName, revision }: Keyspaces): Problem {
 }
 
 function add(sums: Sums, store: number, fields: Readonly<Record<string, number>>): void {
-  const sum = ensure(sums, store, () => ({}));
+  const sum = sums.getOrInsertComputed(store, () => ({}));
   for (const [name, field] of Object.entries(fields)) sum[name] = (sum[name] ?? 0) + field;
 }
 

@@ -34,7 +34,7 @@ function noteState(world: World, novelty: Novelty, group: Group, machine: Machin
   // When the faults are over all runs come to the same few states.
   if (world.phase !== "safety") return;
   const state = fold(groupCode(group), stageOf(group, machine));
-  if (!novelty.has(state)) novelty.set(state, world.timeUs);
+  novelty.getOrInsert(state, world.timeUs);
 }
 
 /** The same for groups whose members differ by nothing but their names. */

@@ -38,7 +38,7 @@ export function passProblem(machine: StoreMachine, random: Random): Problem {
   const [disk, firstReads] = [machine.disk.observer(), new Map<string, number>()];
   const now = { monotonicMs: 0, wallMs: 0 };
   const reader = readerOf(disk, (file, at, length) => {
-    if (!firstReads.has(file)) firstReads.set(file, now.wallMs);
+    firstReads.getOrInsert(file, now.wallMs);
     const read = disk.read(file, at, length);
     if (!read.ok || file !== tableFile(number) || at >= to || at + length <= from) return read;
     const bytes = read.bytes.map((byte, i) => (at + i >= from && at + i < to ? ~byte : byte));

@@ -34,14 +34,13 @@ export function addFailure(
   failure: { readonly check: string; readonly text: string },
 ): FailureGroup {
   const signature = signatureOf(failure);
-  const group = groups.get(signature) ?? {
+  const group = groups.getOrInsertComputed(signature, () => ({
     signature,
     check: failure.check,
     runs: 0,
     scenarios: new Map(),
     examples: [],
-  };
-  groups.set(signature, group);
+  }));
   group.runs += 1;
   group.scenarios.set(scenario, (group.scenarios.get(scenario) ?? 0) + 1);
   const example = { scenario, seed, events, virtualSeconds, text: failure.text };

@@ -3,7 +3,6 @@ import { EMPTY_BYTES, EMPTY_KEY, Key } from "../../../engine/base/bytes.ts";
 import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { type WriteAttempt, WriteFence } from "../../../engine/protocol/gen/errorpb.messages.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
-import { ensure } from "../../base/collections.ts";
 import { pick } from "../../base/random.ts";
 import { rawModel } from "../../checkers/protocol/raw-model.ts";
 import { linearize } from "../../checkers/protocol/search.ts";
@@ -38,7 +37,9 @@ function record(client: Client, call: TikvCall): StoreAttempt {
     response: undefined,
     isRejected: false,
   };
-  ensure(histories(client.cluster.world), keyOf(client), () => []).push(attempt);
+  histories(client.cluster.world)
+    .getOrInsertComputed(keyOf(client), () => [])
+    .push(attempt);
   return attempt;
 }
 

@@ -1,6 +1,6 @@
 /** Assembles the timeline of a run, or of a stretch of it, from its recorder. */
 import type { Key } from "../../../engine/base/bytes.ts";
-import { ensure, firstOf } from "../../base/collections.ts";
+import { firstOf } from "../../base/collections.ts";
 import type { World } from "../../kernel/world.ts";
 import { AUDITOR } from "../../kernel/names.ts";
 import { type Record, historyOf } from "../../checkers/history.ts";
@@ -236,7 +236,7 @@ function downtimes(statuses: Timeline["statuses"]): Map<number, [number, number]
   const all = new Map<number, [number, number][]>();
   statuses.timeUs.forEach((timeUs, i) => {
     const node = statuses.node[i] as number;
-    const own = ensure(all, node, () => []);
+    const own = all.getOrInsertComputed(node, () => []);
     const last = own.at(-1);
     if (last !== undefined && last[1] === Infinity) last[1] = timeUs;
     if (isDown(STATUSES[statuses.status[i] as number])) own.push([timeUs, Infinity]);

@@ -7,7 +7,6 @@ import { leaseValid } from "../../../engine/raft/lease.ts";
 import type { StoreMessage } from "../../../engine/store/types.ts";
 import type { PlacementMessage } from "../../../engine/placement/types.ts";
 import * as idMap from "../../../engine/base/id-map.ts";
-import { ensure } from "../../base/collections.ts";
 import { EPOCH_MS, readClock } from "../../clock/clock.ts";
 import type { Call, Client, Machine, Outcome, World, WorldEvent } from "../../kernel/world.ts";
 import {
@@ -338,7 +337,7 @@ function fieldOf(error: object): string {
 
 /** Interns a string and returns its index. */
 export const wordOf = ({ words }: Pick<Recorder, "words">, text: string): number =>
-  ensure(words, text, () => words.size);
+  words.getOrInsertComputed(text, () => words.size);
 
 const recording = perRun<{ recorder?: Recorder }>(() => ({}));
 

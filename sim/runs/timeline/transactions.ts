@@ -4,7 +4,6 @@
  */
 import type { Key } from "../../../engine/base/bytes.ts";
 import { composeTimestamp } from "../../../engine/base/timestamp.ts";
-import { ensure } from "../../base/collections.ts";
 import { type Author, type Intent, transactionAuthors } from "../../checkers/authors.ts";
 import type { Call, Outcome, World } from "../../kernel/world.ts";
 import { nameOf } from "../../kernel/names.ts";
@@ -52,7 +51,7 @@ export function noteAsked(notes: TransactionNotes, timeUs: number, call: Call): 
   }
   const startTs = startOf(call.request);
   if (startTs === undefined) return;
-  const noted = ensure(notes.byStart, `${from} ${startTs}`, () => ({
+  const noted = notes.byStart.getOrInsertComputed(`${from} ${startTs}`, () => ({
     client: from,
     startTs,
     beginUs: asked.find((question) => question.startTs === startTs)?.atUs ?? timeUs,

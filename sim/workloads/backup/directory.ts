@@ -13,7 +13,6 @@ import {
   type Directory,
 } from "../../../backup/core/ports.ts";
 import { joined } from "../../../engine/storage/backup-file/format.ts";
-import { ensure } from "../../base/collections.ts";
 import { unlessExpired } from "../../checkers/expiry.ts";
 
 /** Stands in for SHA-256, which needs the host. */
@@ -31,7 +30,7 @@ export class Volume {
   readonly #directories = new Map<string, Map<string, Uint8Array>>();
 
   files(path: string): Map<string, Uint8Array> {
-    return ensure(this.#directories, path, () => new Map());
+    return this.#directories.getOrInsertComputed(path, () => new Map());
   }
 
   directory(path: string): Directory {

@@ -33,7 +33,7 @@ export function poolOf(view: ClusterView, rule: Rule): StorePool {
   for (const { id, health } of stores) {
     const name = locations.get(id)![0]!;
     if (name === "" || !stays(health)) continue;
-    if (!numbers.has(name)) numbers.set(name, numbers.size);
+    numbers.getOrInsert(name, numbers.size);
     zones.set(id, numbers.get(name)!);
   }
   const pool = {

@@ -2,7 +2,6 @@
  * One hold is shorter than a call's timeout, but a call that waits for a pessimistic lock also
  * waits for the holds of each owner in turn. So no hold begins while such a call is delayed.
  */
-import { ensure } from "../../../base/collections.ts";
 import type { AimedFault, Target } from "./choices.ts";
 
 /** A shorter wait leaves time for another hold. */
@@ -21,7 +20,7 @@ export class LockWaits {
   /** Must see every request. */
   allowsHold({ request: { lockerTs, keys }, atUs }: Target): boolean {
     if (lockerTs !== undefined) {
-      const sinceUs = ensure(this.#sinceUs, `${lockerTs} ${keys.join()}`, () => atUs);
+      const sinceUs = this.#sinceUs.getOrInsertComputed(`${lockerTs} ${keys.join()}`, () => atUs);
       const waitedUs = atUs - sinceUs;
       if (sinceUs < this.#heldUntilUs && waitedUs > DELAYED_US && waitedUs < TIMEOUT_US)
         this.#delayedUntilUs = atUs + REPEAT_US;

@@ -2,7 +2,6 @@
  * Numbers a run's requests, and tells new work from repetitions (docs/design/042-call-faults.md).
  */
 import type { Key } from "../../../../engine/base/bytes.ts";
-import { ensure } from "../../../base/collections.ts";
 import type { Client, World } from "../../../kernel/world.ts";
 import type { Target } from "./choices.ts";
 import { isWrite, maskedSiteOf, type Request, siteOf } from "./requests.ts";
@@ -62,7 +61,7 @@ export class Targets {
 
   /** Numbers sources by their first use, so that no path or line number decides anything. */
   numberOf(source: string): number {
-    return ensure(this.#sources, source, () => this.#sources.size);
+    return this.#sources.getOrInsertComputed(source, () => this.#sources.size);
   }
 
   noteWrite({ name }: Client, { source, kind, keys }: Request): void {
@@ -110,7 +109,7 @@ export class Targets {
     // A fault makes the run longer. The heartbeats and polls of that time are no new work.
     const { isStalling } = this.#waits;
     const name = `${source} ${kind} ${kind === "scan" && isStalling ? "" : keys.join()}`;
-    const series = ensure(counts.series, name, () => ({
+    const series = counts.series.getOrInsertComputed(name, () => ({
       id: 0,
       content: 0,
       repeats: 0,
@@ -139,7 +138,7 @@ export class Targets {
   }
 
   #countsOf(process: string): Counts {
-    return ensure(this.#counts, process, () => ({
+    return this.#counts.getOrInsertComputed(process, () => ({
       bySite: new Map(),
       bySource: new Map(),
       seriesBySource: new Map(),

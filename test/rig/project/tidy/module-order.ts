@@ -18,6 +18,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "version.ts",
       "system.ts",
       "debug-signal.ts",
+      "descriptor.ts",
       "durable.ts",
       "problem.ts",
       "text.ts",
