@@ -28,7 +28,7 @@ export interface Coverage {
 /** A scope that a backup needs besides its own. */
 export interface OtherScope extends Scope {
   readonly folder: string;
-  /** Its first key, if it was searched for one. */
+  /** The first key in the scope, if the scope was searched for one. */
   readonly example?: Key;
   readonly isDisabled?: boolean;
 }

@@ -15,10 +15,10 @@ export class LogMark {
   readonly #cluster: Cluster;
   readonly #key: Key;
   #nextId: bigint;
-  /** What the cluster must have. */
+  /** The last mark that the log has recorded, which the cluster must still have. */
   #recorded: { readonly id: bigint; readonly ts: Timestamp } | undefined;
 
-  /** Its ids follow `randomId`, which the snapshot may have used. */
+  /** The ids of new marks begin after `randomId`, because the snapshot may have used that id. */
   constructor(cluster: Cluster, key: Key, randomId: bigint, { mark: id, to: ts }: Segment) {
     this.#cluster = cluster;
     this.#key = key;

@@ -17,17 +17,17 @@ import { checkRunning } from "./phase.ts";
 import type { Directory, Run } from "./ports.ts";
 
 const FOLDER = "overflow";
-/** So many runs are read at once, each with one file in memory. */
+/** The number of runs that are read at once, each with one file in memory. */
 const MERGED_RUNS = 16;
 const CHUNK_ENTRIES = 1024;
 
-/** Its entries have the keys of a segment: see `timestampKey`. */
+/** The entries of the runs have the same keys as those of a segment: see `timestampKey`. */
 export class Overflow {
   readonly #run: Run;
   readonly #backup: Stored;
   readonly directory: Directory;
   readonly nextName: () => string;
-  /** They may overlap, and repeat changes. */
+  /** The sorted runs may overlap, and may repeat changes. */
   #runs: readonly Stored[] = [];
 
   /** `startedAt` keeps the names apart from those of files that could not be removed. */

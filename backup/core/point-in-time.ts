@@ -61,9 +61,9 @@ export interface PointRequest {
   readonly timestamp: Timestamp;
   /** Only these keys of the result may be read. */
   readonly range: KeyRange;
-  /** It holds the sorted changes for as long as the result is used. */
+  /** The directory that holds the sorted changes for as long as the result is used. */
   readonly scratch: Directory;
-  /** Names those files, if `scratch` may hold others. */
+  /** Names the files of the sorted changes, if `scratch` may hold other files too. */
   readonly nextName?: () => string;
 }
 

@@ -42,7 +42,7 @@ export interface EtcdKey {
 }
 
 export interface PlacementState {
-  /** Those of applications, without a lease. Absent in backups before release 0.14.0. */
+  /** The applications' etcd keys that have no lease. Absent in backups before release 0.14.0. */
   readonly etcdKeys?: readonly EtcdKey[];
   readonly resourceGroups: readonly ResourceGroup[];
   readonly ruleGroups: readonly Bundle[];
@@ -67,7 +67,7 @@ export interface Lack {
 
 export interface ClusterFile extends PlacementState {
   readonly permissions?: SavedPermissions | undefined;
-  /** These descriptions are for people to read. */
+  /** Descriptions of what the backup leaves out, for people to read. */
   readonly leftOut: readonly string[];
   /** What a log has found. */
   readonly lacks?: readonly Lack[];

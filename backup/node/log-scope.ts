@@ -44,12 +44,14 @@ interface Opened {
 }
 
 export class ScopeWatch {
-  /** It has its own `stop`, because the last segment is written after the log's run has stopped. */
+  /**
+   * A run with its own `stop`, because the last segment is written after the log's run has stopped.
+   */
   readonly #run: Run;
   readonly #directory: Directory;
   readonly #sources: ScopeSources;
   #opened: Opened | undefined;
-  /** When the last search began that has ended. */
+  /** The timestamp at which the last finished search began. */
   #searchedAt: Timestamp | undefined;
   #running: Promise<void> = Promise.resolve();
   /** Resolves when the search has ended, or the log has waited long enough for it. */

@@ -21,7 +21,7 @@ export interface PointOptions {
 
 export interface Point {
   readonly chain: Chain;
-  /** These descriptions are for people to read. */
+  /** Descriptions of where the result may be inexact, for people to read. */
   readonly inexact: readonly string[];
 }
 

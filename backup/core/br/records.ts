@@ -28,7 +28,7 @@ import type { SstReader } from "./sst/reader.ts";
 const OPEN_END = "\xff".repeat(10);
 const EXPIRY_BYTES = 8;
 
-/** It is ingested with equal start and commit timestamps, as the change feed expects. */
+/** A version is ingested with equal start and commit timestamps, as the change feed expects. */
 export type Version = Pair & { readonly commitTs: bigint };
 
 /** The versions of a `write` file that belong in `region`. `values` is its `default` file. */

@@ -20,7 +20,7 @@ import { BrError } from "./ports.ts";
 
 /** Half of a call's time, so that the file can still pass through the command. */
 const READ_WITHIN_MS = 10_000;
-/** These bytes leave room for the header of an encrypted file. */
+/** A read allows this much beyond the file's stated size, for the header of an encrypted file. */
 const SPARE_BYTES = 64;
 
 /** What the store is asked instead, or the answer to the caller. */
