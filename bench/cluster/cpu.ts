@@ -67,7 +67,7 @@ export function familyCpuSeconds(pid: number): number {
     try {
       seconds += cpuSeconds(child);
     } catch {
-      // It has ended meanwhile, and counts for its parent from the next reading on.
+      // The child has ended meanwhile. Its time counts for its parent from the next reading on.
     }
   }
   return seconds;

@@ -90,7 +90,7 @@ function startMember(
       "data-dir": data,
       logger: "zap",
       "log-level": "error",
-      // It refuses writes at 2 GiB otherwise, and counts all versions of a key.
+      // By default etcd refuses writes at 2 GiB, and all versions of a key count towards that.
       "quota-backend-bytes": String(8 * 2 ** 30),
       "listen-client-urls": `http://${member.client}`,
       "advertise-client-urls": `http://${member.client}`,

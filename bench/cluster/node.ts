@@ -71,7 +71,7 @@ export class Node {
     return this.#process?.alive() === true;
   }
 
-  /** Its output since the last start. */
+  /** What the node has logged since its last start. */
   get output(): string {
     return existsSync(this.log) ? readFileSync(this.log).toString("utf8", this.#logStart) : "";
   }

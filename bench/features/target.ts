@@ -47,7 +47,7 @@ export interface Table extends Tools {
   amend(id: Id, isLocking: boolean): Awaitable<unknown>;
   /** Sets the status "closed", in one transaction. */
   closeOrders(range: IdRange): Awaitable<unknown>;
-  /** These three use a further index, by status and amount. */
+  /** `buildIndex`, `countByStatus` and `dropIndex` use a further index, by status and amount. */
   buildIndex(): Awaitable<unknown>;
   countByStatus(status: string): Awaitable<number>;
   dropIndex(): Awaitable<unknown>;
@@ -65,10 +65,10 @@ export interface Tools {
   restore(path: string, to: Target): Promise<unknown>;
   /** Runs `work` while another process can open the database. */
   unlocked<T>(work: () => Promise<T>): Promise<T>;
-  /** These two print the reference of the order with this id. */
+  /** `newProcess` and `commandGet` print the reference of the order with this id. */
   newProcess(id: Id): Promise<string>;
   commandGet(id: Id): Promise<string>;
-  /** Prepares the two above. */
+  /** Prepares the database for `newProcess` and `commandGet`. */
   publish?(order: Order): Promise<unknown>;
   exportAll(path: string): Promise<unknown>;
   importAll(path: string, to: Target): Promise<unknown>;

@@ -6,7 +6,7 @@ import { childrenOf, threadSeconds, tickSeconds } from "../cluster/cpu.ts";
 interface Times {
   /** Exact, but without threads that have ended. */
   readonly threads: number;
-  /** These two count whole ticks. */
+  /** `own` and `endedChildren` are less exact, because the kernel counts them in whole ticks. */
   readonly own: number;
   readonly endedChildren: number;
 }

@@ -20,7 +20,7 @@ import { keyOf, PREFIXES, type Target } from "./protocol.ts";
 export interface Product {
   readonly type: "rutile" | "etcd";
   readonly name: string;
-  /** Its `cli.js`, or its binary. */
+  /** The path of Rutile's `cli.js`, or of etcd's binary. */
   readonly path: string;
   /** Further settings of the stores, as TOML. */
   readonly settings?: string;

@@ -62,7 +62,7 @@ export class Meter {
       try {
         this.#cpu.set(pid, cpuSeconds(pid));
       } catch {
-        // It has ended, and keeps its last reading.
+        // The process has ended, so its last reading stays.
       }
     }
   }

@@ -108,11 +108,11 @@ export async function startPostgres(
 async function versionOf(client: Client): Promise<string> {
   const { rows } = await client.query<{ server_version: string }>("SHOW server_version");
   await client.end();
-  // The distribution's name stands behind the number.
+  // The name of the distribution follows the version number.
   return `PostgreSQL ${rows[0]?.server_version.split(" ")[0] ?? WANTED}`;
 }
 
-/** It refuses to run as root: then Debian's account for it is taken, or the one of nobody. */
+/** PostgreSQL refuses to run as root. Under root it runs as Debian's `postgres`, or as `nobody`. */
 function serverUser(): User | undefined {
   if (process.getuid?.() !== 0) return undefined;
   const accounts = readFileSync("/etc/passwd", "utf8").split("\n");

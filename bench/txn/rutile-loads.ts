@@ -44,7 +44,7 @@ async function move(t: Transaction, [a, b]: Pair): Promise<void> {
   const pairs = await t.batchGet([from, to]);
   const [first, second] = pairs;
   if (first === undefined || second === undefined) throw new Error("an account is missing");
-  // They come in any order; the keys are alike but for their last digits.
+  // `batchGet` returns the pairs in any order. The two keys differ only in their last digits.
   const inOrder = Buffer.compare(first.key, second.key) < 0;
   const [source, target] = inOrder ? [first, second] : [second, first];
   await t.put(from, String(balanceOf(source.value) - 1));

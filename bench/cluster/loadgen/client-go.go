@@ -79,7 +79,7 @@ func (db clientGo) write(ctx context.Context, reads bool, keys ...[]byte) error 
 	if err != nil {
 		return err
 	}
-	// These are the defaults of rutile/client.
+	// Async commit and 1PC are on by default in rutile/client.
 	txn.SetEnableAsyncCommit(true)
 	txn.SetEnable1PC(true)
 	if reads {
