@@ -8,9 +8,9 @@ export type Operation = "commit" | "write" | "read";
 /** Each count leaves out the repeats that a client makes on its own. */
 export interface Tally {
   readonly total: number;
-  /** Those at which a fault has acted. */
+  /** The operations on which a fault has acted. */
   readonly faulted: number;
-  /** Those whose fault the client could not hide from the program. */
+  /** The operations whose fault the client could not hide from the program. */
   readonly seen: number;
 }
 
