@@ -76,7 +76,8 @@ export class PdAccess {
     const { stop } = this.#run;
     const backoff = backoffOf(this.#run, this.#cluster);
     for (;;) {
-      // These requests carry no cluster id.
+      // HTTP and etcd requests carry no cluster id, so each attempt first finds this cluster's
+      // leader.
       const leader = await this.#cluster.placement.findLeader(backoff);
       const aborter = new AbortController();
       const abort = (): void => aborter.abort();

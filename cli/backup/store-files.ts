@@ -6,7 +6,10 @@ import { type BackupDirectory, S3_URL } from "../../backup/node/directory.ts";
 import type { LocationFlags } from "./locations.ts";
 import { plural } from "../common/progress.ts";
 
-/** It has no credentials: a store uses its own. A text says why the stores are not asked. */
+/**
+ * The backup's location as the stores get it, or the reason why they are not asked. The location
+ * has no credentials, because each store uses its own.
+ */
 export function storeLocation(
   { path, key }: BackupDirectory,
   flags: LocationFlags,

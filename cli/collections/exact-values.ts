@@ -8,7 +8,7 @@ export interface Reading {
   readonly roundNumbers?: boolean | undefined;
 }
 
-/** Its message continues a sentence about the value, such as "is not a number". */
+/** A value that cannot be converted. The message is a predicate, such as "is not a number". */
 export class BadValue extends Error {
   /** Names an option of `ctl import`. */
   readonly remedy: string | undefined;

@@ -68,7 +68,7 @@ export async function runMigration(
 export const loadRepair = async (reference: string): Promise<Repair> =>
   repairOf(await loadCollections(reference), reference);
 
-/** It also repairs the marks of an earlier command that was interrupted. */
+/** The repair also covers indexes that an earlier, interrupted command has left marked. */
 export function repairOf(all: readonly LoadedCollection[], reference: string): Repair {
   return async (target, { collections }) => {
     const marked: LoadedCollection[] = [];
@@ -110,7 +110,7 @@ function progressText(progress: MigrationProgress | undefined): string {
   return `${DOING[step]} ${subject}${step === "drop" ? "" : `: ${counted(done, total, "record")}`}`;
 }
 
-/** Its message has a line for each duplicate, but a command's error has only one. */
+/** Prints the error's line for each duplicate, because a command's error may have only one line. */
 function duplicates({ message }: ClientError): CommandError {
   const [first = "", ...others] = message.split("\n");
   for (const line of others) process.stderr.write(`${printable(line)}\n`);

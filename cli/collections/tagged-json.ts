@@ -11,7 +11,7 @@ type Fields = Readonly<Record<string, unknown>>;
 const OBJECT = "$object";
 
 interface Tag {
-  /** Its name in `TYPES`. */
+  /** The name of the tag's type in `TYPES`. */
   readonly type: string;
   /** Whether the type's conversion takes this content as it is meant. */
   readonly accepts: (content: unknown) => boolean;

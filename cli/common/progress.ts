@@ -26,7 +26,7 @@ export class ProgressPrinter {
 
   begin(progress: Readonly<Progress>): void {
     this.end();
-    // It has no end, and its own reports.
+    // Following the log has no end, and reports its own progress.
     if (progress.phase === "following") return;
     const startMs = performance.now();
     const stop = reportProgress(() => lineOf(progress, startMs));

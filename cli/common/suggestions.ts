@@ -24,7 +24,7 @@ const SYNONYMS = ["remove delete del rm drop", "add create new", "set put update
   wordsOf,
 );
 const READING_WORDS = [...READING.flatMap(([words]) => words), ...READERS];
-/** These are recognized also when they are misspelt. */
+/** The reading words that are recognized even when they are misspelt. */
 const COMMON_READING_WORDS = [
   ...wordsOf("get list show status info view read describe scan health"),
   ...READERS,

@@ -23,7 +23,9 @@ const IGNORE_MISSING = `data:text/javascript,import { registerHooks } from "node
     try { return next(name, context); } catch { return next("data:text/javascript,", context); }
   } });`;
 
-/** Its exports. The message of an error names the line and the remedy, but not the file. */
+/**
+ * Returns the module's exports. An error's message names the line and the remedy, but not the file.
+ */
 export async function importUserModule(path: string): Promise<Readonly<Record<string, unknown>>> {
   const url = pathToFileURL(path).href;
   providePackage(url);

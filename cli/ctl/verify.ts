@@ -132,7 +132,7 @@ export function* verify(reader: DiskReader): Generator<Progress, Report> {
   };
 }
 
-/** Those that may be incomplete, and those with damage in a table recorded as unreadable. */
+/** The regions that may be incomplete, or have damage in a table that is recorded as unreadable. */
 function quarantinedRegions({ recovered, state }: Opened): readonly RegionId[] {
   const damage = recovered.damage.filter(({ table }) => state.tree.unreadable.includes(table));
   const isDamaged = ({ meta }: ApplyState): boolean => {

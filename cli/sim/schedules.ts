@@ -136,7 +136,7 @@ function subjectOf(
 ): Subject {
   const { seed, byReference, stores, duration } = flags;
   const isFile = !isScenario(what, simulator);
-  // These flags apply only to a scenario.
+  // Only a scenario takes these flags, so with one of them `what` is a misspelt scenario.
   if (isFile && (seed ?? byReference ?? stores ?? duration) !== undefined) {
     command.error(`error: unknown scenario "${what}"; "npm run sim -- list" shows them`);
   }

@@ -119,7 +119,7 @@ export function startWorkers(
     child.on("exit", () => clearInterval(watch));
     child.on("close", (code, signal) => {
       alive.delete(worker);
-      // It died in the middle of a job: that job has failed, another worker does the rest.
+      // If the worker died in the middle of a job, that job has failed. A new worker does the rest.
       if (worker.task !== undefined) {
         const text = end === undefined ? lastWords(worker.said, code, signal) : end;
         finish(worker, lostJob(worker.task.job, text));

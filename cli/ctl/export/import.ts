@@ -159,7 +159,7 @@ async function writeMarked(job: Job, largest: NumberedPair | undefined): Promise
   const attempt = (): Promise<{ readonly error: unknown } | void> =>
     write(job, largest).catch((error: unknown) => {
       if (status.progress === NOTHING_IMPORTED) return { error };
-      // It has written only a part of each collection.
+      // The failed import has written only a part of each collection.
       indexWarnings(collections.indexesToBuild("stopped"), "import").forEach(warn);
       throw error;
     });

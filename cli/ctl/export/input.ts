@@ -26,7 +26,7 @@ interface Kept {
 }
 
 export class Input {
-  /** These three describe the pairs that `read` has returned. */
+  /** `pairs`, `bytes` and `isAscending` describe what `read` has returned so far. */
   pairs = 0;
   bytes = 0;
   isAscending = true;

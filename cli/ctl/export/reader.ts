@@ -23,7 +23,7 @@ export interface Block {
   readonly content: Buffer;
 }
 
-/** Its message names the line, and no later line is read. */
+/** A mistake in the input, whose message names the line. No later line is read. */
 export class LineError extends CommandError {}
 
 /** The name of standard input or output. */

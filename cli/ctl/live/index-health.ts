@@ -30,7 +30,7 @@ export interface IndexHealth {
   readonly isCut: boolean;
 }
 
-/** It leaves out what the user may not read. */
+/** Checks the indexes of the collections that the user may read, and leaves out the others. */
 export async function indexHealth(session: Session): Promise<IndexHealth> {
   const signal = AbortSignal.timeout(Math.min(SEARCH_MS, session.options.timeoutMs));
   const warnings: string[] = [];

@@ -157,7 +157,7 @@ export async function addOperator(
     });
     const status = /^status: (\w+)/.exec(text)?.[1];
     if (status !== "RUNNING" && status !== "SUCCESS") throw new CommandError(EXIT.negative, text);
-    // Its times vary between replies, which would repeat the line of progress.
+    // The operator's times vary between replies, so they would make the progress line repeat.
     const state = text.replace(/ createAt:[^,]*,/, "");
     const isDone = status === "SUCCESS";
     const causes = isDone || flags.wait === undefined ? [] : await clusterProblems(session);

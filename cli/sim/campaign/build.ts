@@ -8,7 +8,7 @@ import type { Origin } from "../../../sim/frontends/commands.ts";
 import { RUTILE_VERSION } from "../../../runtime/version.ts";
 
 const BUILT = fileURLToPath(new URL("../../../", import.meta.url));
-/** These, and what they import, decide what a seed does and how it is counted. */
+/** The modules that, with their imports, decide what a seed does and how it is counted. */
 const ENTRIES: readonly string[] = ["sim/frontends/commands.js", "scenarios/index.js"];
 /** Imports and re-exports as the compiler leaves them: at the beginning of a line. */
 const IMPORTS = /^(?:import|export)(?:[\s\w$*,{}]* from)? "([^"]+)";/gm;

@@ -8,7 +8,7 @@ export type Changes =
   | { readonly ok: true; readonly hasChanged: HasChanged }
   | { readonly ok: false; readonly problem: string };
 
-/** They override the settings with which a user can change Git's output. */
+/** The flags override the settings with which a user can change Git's output. */
 const DIFF = "diff -U0 --inter-hunk-context=0 -M --no-color --no-ext-diff --no-prefix --relative";
 
 /** A new file counts as a whole, also before it is added. A moved one counts only its edits. */

@@ -59,7 +59,7 @@ function withOverrides(scenario: Scenario, { stores, duration }: Overrides): Sce
 
 async function loadFile(path: string): Promise<Scenario> {
   const bytes = readBounded(path);
-  // It loads the client library and the runtime, which no built-in scenario needs.
+  // The compiler loads the client library and the runtime, which no built-in scenario needs.
   const { compileScenario } = await import("../../../proptest/scenarios/compile.ts");
   const definition = /\.json$/i.test(path) ? parseJson(bytes) : await importDefault(path);
   const digest = createHash("sha256").update(bytes).digest("hex").slice(0, 8);

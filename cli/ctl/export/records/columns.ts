@@ -20,7 +20,9 @@ interface Column {
 }
 
 const BACKSLASH = 0x5c;
-/** Those that PostgreSQL writes: from the byte after the backslash to the one that is meant. */
+/**
+ * The escapes that PostgreSQL writes. Maps the byte after a backslash to the byte that is meant.
+ */
 const ESCAPES: ReadonlyMap<number | undefined, number> = new Map(
   ["b\b", "f\f", "n\n", "r\r", "t\t", "v\v", "\\\\"].map((pair) => [
     pair.charCodeAt(0),

@@ -6,7 +6,7 @@ import { type Block, MAX_TEXT_BYTES } from "../reader.ts";
 import type { SourceFlags } from "./options.ts";
 
 export interface CsvRow {
-  /** Its first line. A quoted cell may have line breaks. */
+  /** The line on which the row begins. A row spans several if a quoted cell has line breaks. */
   readonly line: number;
   readonly hasLineBreak: boolean;
   readonly cells: readonly string[];
@@ -64,7 +64,7 @@ class RowParser extends Parser {
     this.#dialect = dialect;
   }
 
-  /** That of the next row. */
+  /** The line on which the next row begins. */
   get line(): number {
     return 1 + this.#linesOfRows + this.info.empty_lines;
   }

@@ -6,7 +6,7 @@ import type { Mapping } from "./options.ts";
 export interface Header {
   /** The field of each column, or "" for one without a name. */
   readonly names: readonly string[];
-  /** These two use the names in `names`. */
+  /** `keyFields` and `types` spell each field as `names` does, however the options spelt it. */
   readonly keyFields: readonly string[];
   readonly types: Mapping["types"];
 }
