@@ -5,7 +5,7 @@ import type { KeyTypes } from "./types.ts";
 
 type Select = (value: unknown, key: readonly unknown[]) => unknown;
 
-/** It has one method for each `IndexKind`. */
+/** Computes the elements of a record's index entries, with one method for each `IndexKind`. */
 export class IndexElements {
   readonly #types: KeyTypes;
   readonly #format: TupleFormat;

@@ -11,7 +11,7 @@ export function relaySignal(signal: Signal): Signal {
   return relays.getOrInsertComputed(signal, () => new Relay(signal));
 }
 
-/** It listens to its source only while it has listeners itself. */
+/** A relay listens to its source only while it has listeners itself. */
 class Relay implements Signal {
   readonly #source: Signal;
   readonly #listeners = new Set<() => void>();

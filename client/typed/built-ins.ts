@@ -51,7 +51,10 @@ export function isPackable(value: unknown): boolean {
 }
 
 export interface Packed {
-  /** It shares the objects and arrays in which nothing had to be converted. */
+  /**
+   * The converted value. It shares with the original the objects and arrays that needed no
+   * conversion.
+   */
   readonly value: unknown;
   readonly types: Types;
   /** If set, a read of the stored form is known to give back an equal value of the same types. */

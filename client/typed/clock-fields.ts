@@ -48,8 +48,8 @@ export function unstoredTime(
 }
 
 /**
- * Those of `times` that stay as they are if the input has earlier values at `moved`. Undefined if
- * `read` rejects that input.
+ * The fields among `times` that stay as they are when the input has earlier values at `moved`.
+ * Undefined if `read` rejects that input.
  */
 function ignoredTimes(
   read: (input: unknown) => unknown,

@@ -42,9 +42,9 @@ export const isText = (value: unknown): value is string =>
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Their own properties, if they have any, are not their content. */
+/** Built-in classes whose content is not in their own properties. */
 const OPAQUE = new Set(["Map", "Set", "Error", "RegExp", "Promise", "Date", "String"]);
-/** `JSON.stringify` unwraps these. */
+/** Wrappers of primitives, which `JSON.stringify` unwraps. */
 const BOXED = new Set(["Number", "String", "Boolean"]);
 
 /** Both formats store only an object's own properties, which for most built-in ones gives `{}`. */

@@ -32,10 +32,10 @@ export interface Origin {
 
 /** An object of a written value that a read has returned, or a spread copy of such objects. */
 export interface Recognised {
-  /** Its place in the stored value. */
+  /** The object's place in the stored value. */
   readonly path: Path;
   readonly origins: readonly Origin[];
-  /** The fields that the program has given it. */
+  /** The fields that the program has given the object. */
   readonly names: readonly string[];
 }
 

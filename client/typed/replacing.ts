@@ -147,7 +147,7 @@ const waitingReads = ({ waiting }: State, key: Key): Promise<unknown>[] =>
 const callsFor = (queues: Queues, keys: readonly Key[]): Promise<unknown>[] =>
   keys.flatMap((key) => queues.get(key) ?? []);
 
-/** It ends only once the reads that wait for it have begun, so that no commit precedes them. */
+/** The write ends only once the reads that wait for it have begun, so no commit precedes them. */
 async function queuedWrite(state: State, key: Key, write: () => Promise<void>): Promise<void> {
   await queued(state.running, key, waitingReads(state, key), write);
   await Promise.all(waitingReads(state, key));

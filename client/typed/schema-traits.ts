@@ -12,16 +12,16 @@ import {
 } from "./schema-origin.ts";
 
 export interface Traits {
-  /** It may replace a valid field, as `trim` does. */
+  /** The schema may replace a valid field, as `trim` does. */
   readonly replacesValues: boolean;
-  /** It may change its argument in place. */
+  /** The schema may change its argument in place. */
   readonly changesInput: boolean;
   /**
    * The result for one field may depend on other fields, or on what is not stored, such as the
    * identity of an object or a symbol key.
    */
   readonly spansFields: boolean;
-  /** It may create a `Date` or another type that JSON lacks from a stored field. */
+  /** The schema may create a `Date`, or another type that JSON lacks, from a stored field. */
   readonly createsTypes: boolean;
 }
 
@@ -138,7 +138,8 @@ function zod4Part(schema: Node): Part | undefined {
   const node: Node = schema["_zod"];
   const { def } = node;
   const isInstance = def.type === "custom" && node.bag.Class !== undefined;
-  // That includes `lazy`: Zod keeps the first result of its function, which may not be ready yet.
+  // `lazy` counts as unknown: Zod keeps the first result of its function, which may not be ready
+  // yet.
   if (!isKnown(def.type) && !isInstance) return undefined;
   const checks = ((def.checks ?? []) as Node[]).map((check) => check["_zod"].def);
   const isPrimitive = PRIMITIVES.has(def.type);

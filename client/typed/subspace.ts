@@ -72,7 +72,9 @@ export function subspace<Value, Input>(
 export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Value> {
   readonly #format: TupleFormat;
   readonly #values: SubspaceValues<Value, Input>;
-  /** Its own prefix and the shorter ones, under which a collection would cover all its keys. */
+  /**
+   * The subspace's prefix and the shorter ones: a collection under any of them covers all its keys.
+   */
   readonly #prefixes: readonly Packed[];
 
   constructor(format: TupleFormat, values: SubspaceValues<Value, Input>) {

@@ -34,7 +34,7 @@ export class Backoff extends Budget {
    */
   callers: readonly Caller[] | undefined;
   readonly sent: SentCalls;
-  /** It is no private field, because a backoff may come from another copy of the package. */
+  /** The field is not private, because a backoff may come from another copy of the package. */
   protected attempts: Attempts | undefined;
 
   constructor(

@@ -18,7 +18,9 @@ export class Waiter extends Ending {
 
 interface Usage {
   taken: number;
-  /** Its `next` is the first waiter, and its `previous` the last. */
+  /**
+   * The head of the ring of waiters: its `next` is the first waiter, and its `previous` the last.
+   */
   head: Waiter | undefined;
 }
 

@@ -23,7 +23,7 @@ export interface Duplicates {
   readonly values: number;
 }
 
-/** They take 32 MiB. */
+/** At eight bytes each, this many fingerprints take 32 MiB. */
 const MAX_FINGERPRINTS = 4 << 20;
 const MAX_NAMED = 20;
 

@@ -7,7 +7,7 @@
  */
 import type { Key } from "../../../engine/base/bytes.ts";
 
-/** It holds about four million entries. Further records are computed each time. */
+/** Enough for about four million entries. The entries of further records are computed each time. */
 const MAX_BYTES = 32 << 20;
 /** An estimate of the heap that a record takes besides its name and its fingerprints. */
 const RECORD_BYTES = 256;

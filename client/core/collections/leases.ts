@@ -1,4 +1,9 @@
-/** The wait of whoever has changed a definition. `definition.ts` explains the leases. */
+/**
+ * The wait that follows a change of a collection's definition. Other clients may go on using the
+ * old definition until their leases end, as `definition.ts` explains. Leases are measured by PD's
+ * timestamp oracle, so the wait polls the oracle. A test that stops `Date.now()` also stops the
+ * oracle of an embedded database, and the wait then fails with that cause instead of hanging.
+ */
 import { physicalOf, type Timestamp } from "../../../engine/base/timestamp.ts";
 import { TIMEOUT_MS } from "../calls/backoff.ts";
 import { relayOf } from "../calls/signals.ts";
@@ -9,18 +14,27 @@ import type { TxnClient } from "../txn/txn-client.ts";
 import { LEASE_MS } from "./definition.ts";
 import { internalsOf } from "./targets.ts";
 
-/** The oracle advances in steps, so a shorter lag does not show that its clock stands still. */
+/**
+ * The lag is the time slept minus the time by which the oracle has advanced. The oracle advances in
+ * steps, so a lag below this does not show that its clock has stopped.
+ */
 const MIN_LAG_MS = 200;
 const MIN_SLEEP_MS = 20;
 
-/** A simulation gives each process its own connection, which only a snapshot reveals. */
+/**
+ * The client's cluster, taken from a snapshot. A simulation gives each process its own connection,
+ * and only a snapshot reveals which one is in use.
+ */
 export const clusterOf = async (client: TxnClient, options: ReadOptions): Promise<Cluster> =>
   internalsOf(await client.snapshot(undefined, options)).cluster;
 
 export const pause = ({ ports }: Cluster, ms: number, { signal }: ReadOptions): Promise<void> =>
   ports.clock.sleep(ms, relayOf(ports, signal));
 
-/** Afterwards, no transaction can commit under a definition from before the call. */
+/**
+ * Returns once no transaction can commit under a definition that was read before this call.
+ * `changed` names what has changed, for the error.
+ */
 export async function waitForLeases(
   client: TxnClient,
   changed: string,
@@ -30,10 +44,12 @@ export async function waitForLeases(
   const now = (): Promise<Timestamp> => client.timestamp(options);
   if (cluster.ports.isOnlyClient === true) return cluster.schemaLeases.revoke(await now());
   const nowMs = async (): Promise<number> => physicalOf(await now());
-  // With these shares of the timeout, a call under a stopped clock fails before its end.
+  // Giving up at a lag of 3/4 of the timeout, with sleeps of at most 1/8, reports a stopped clock
+  // before the timeout ends.
   const timeoutMs = options.timeoutMs ?? TIMEOUT_MS;
   const [shortLagMs, maxSleepMs] = [Math.max(MIN_LAG_MS, 0.75 * timeoutMs), timeoutMs / 8];
-  // After a restart the oracle stands still for seconds, which a short timeout must allow.
+  // After a restart of PD the oracle stands still for seconds. While the wall clock runs, even a
+  // call with a short timeout must tolerate that lag.
   const longLagMs = Math.max(shortLagMs, 0.75 * TIMEOUT_MS);
   const { wallMs } = cluster.ports;
   const firstWallMs = wallMs?.();

@@ -51,7 +51,7 @@ export async function refuseNesting(
   );
 }
 
-/** Those of `pairs` that have the collection's key types, and lie in no inner collection. */
+/** The pairs that have the collection's key types and lie in no inner collection. */
 export async function ownRecords(
   reader: Reader,
   layout: Layout,

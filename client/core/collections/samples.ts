@@ -21,7 +21,7 @@ export interface Check {
   readonly cluster: Cluster;
   readonly index: IndexLayout;
   readonly stored: StoredIndex;
-  /** It has no transaction's writes. */
+  /** A snapshot of committed data, without the buffered writes of any transaction. */
   readonly snapshot: Snapshot;
   readonly options: ReadOptions;
 }

@@ -4,7 +4,7 @@ import type { ReadOptions } from "../reads/snapshot.ts";
 
 /** The options of `build`, `check` and `drop`. `timeoutMs` applies to each step. */
 export interface MaintenanceOptions extends ReadOptions {
-  /** Its share of a busy store. Default: that of the connection. */
+  /** The share of a busy store that the operation gets. Default: the connection's priority. */
   readonly priority?: Priority | undefined;
   /** Allows a `build` or a `drop` inside a transaction's function, of which it is no part. */
   readonly separate?: boolean | undefined;

@@ -86,7 +86,10 @@ export class Writer {
   readonly #isPessimistic: boolean;
   /** The declarations whose functions have passed their check in this transaction. */
   readonly #checked = new Set<Layout>();
-  /** Those of them under which it may also put records, with their stored indexes. */
+  /**
+   * The checked declarations under which the transaction may also put records, with their stored
+   * indexes.
+   */
   readonly #writable = new Map<Layout, readonly StoredIndex[]>();
   #readAhead: ReadAhead | undefined;
 

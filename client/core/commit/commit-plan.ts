@@ -15,7 +15,7 @@ import type { TransactionOptions } from "../writes/transaction-options.ts";
 
 /** All keys of the range are deleted, of which the buffer has only the first. */
 export interface DeletedRange extends KeyRange {
-  /** Their number. */
+  /** The number of keys in the range. */
   readonly keys: number;
 }
 
@@ -28,10 +28,10 @@ export interface CommitPlan {
   readonly ttlMs: () => number;
   readonly asyncCommit: boolean;
   readonly onePhase: boolean;
-  /** This is 0 unless the transaction is pessimistic. */
+  /** The for-update ts of a pessimistic transaction; 0 for an optimistic one. */
   readonly forUpdateTs: Timestamp;
   readonly isLocked: (key: Key) => boolean;
-  /** Told when the primary is prewritten: its lock decides how long all others live. */
+  /** Called when the primary is prewritten, because its lock decides how long all others live. */
   readonly primaryLocked: () => void;
   readonly validate: Validate | undefined;
   readonly conditions: readonly CommitCondition[];

@@ -85,7 +85,11 @@ export class Committer {
   readonly #plan: CommitPlan;
   readonly #verdict: Verdict;
   readonly #primary: PrimaryCommit;
-  /** It may give up at a lock, and a delayed prewrite must not commit it then: two phases. */
+  /**
+   * True for a pessimistic transaction that writes keys which it has not locked. Its prewrite may
+   * give up at another's lock, and a delayed request must not commit it then. So it always commits
+   * in two phases.
+   */
   readonly #isPartlyLocked: boolean;
   readonly #batches: { readonly backoff: Backoff; readonly items: CommitPlan["writes"] }[] = [];
   /** The writes of which no prewrite has been sent, while those at overloaded stores go first. */

@@ -42,7 +42,7 @@ export class RangeCommitter {
     return { commitTs, how: "one phase", rest: () => Promise.resolve() };
   }
 
-  /** It leaves no locks. */
+  /** A one-phase commit leaves no locks, so there is nothing to roll back. */
   rollback(): Promise<void> {
     return Promise.resolve();
   }

@@ -25,7 +25,9 @@ export class ReadValidation {
   /** Keys that a scan has read from the snapshot after they were written. */
   readonly #readAfterWrite = new Set<Key>();
   readonly #unchanged = new Set<Key>();
-  /** Those of `#unchanged` that are absent, and were not written and deleted in between either. */
+  /**
+   * The keys of `#unchanged` that are absent, and were not written and deleted in between either.
+   */
   readonly #stillAbsent = new Set<Key>();
   readonly #serializable: SerializableReads | undefined;
 
@@ -99,7 +101,7 @@ export class ReadValidation {
 
   async #checkUnchanged(backoff: Backoff, key: Key): Promise<void> {
     if (this.#serializable !== undefined && !this.#locks.exists(key)) {
-      // It takes one request too, and spares the commit a second phase.
+      // `checkLocked` also takes only one request, and it spares the commit a second phase.
       await this.#serializable.checkLocked(backoff, key, this.#locks.forUpdateTs);
       this.#stillAbsent.add(key);
     } else if (await this.#hasChanged(backoff, key))

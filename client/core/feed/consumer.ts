@@ -55,9 +55,9 @@ export interface FeedOptions extends KeyRange {
 }
 
 export type FeedEvent =
-  /** All commits since the previous one. It also comes while nothing changes. */
+  /** All commits since the previous resolved ts. The event also comes while nothing changes. */
   | { readonly type: "resolved"; readonly resolvedTs: Timestamp; readonly commits: FeedCommit[] }
-  /** It precedes every resolved ts that it affects, and may be repeated. */
+  /** A gap precedes every resolved ts that it affects, and may be repeated. */
   | GapEvent
   /** Only with `isLog`. */
   | OverflowEvent;
@@ -73,7 +73,10 @@ const MAX_CHECKED_SPANS = 1024;
 const SPANS_PER_WORKER = 32;
 /** One address may pass to another cluster while the feed goes on at the others. */
 const OTHER_CLUSTER_MS = 5000;
-/** It is no error, because `recover-pd` gives a new placement driver the old cluster's id. */
+/**
+ * A watch only warns of another cluster, because `recover-pd` can still give a new placement driver
+ * the old cluster's id.
+ */
 const OTHER_CLUSTER =
   "cannot continue a watch, and keeps trying: another cluster answers in place of its own. If the cluster was replaced, connect again";
 

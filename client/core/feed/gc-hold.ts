@@ -58,7 +58,7 @@ export class GcHolds {
     this.#cluster = cluster;
   }
 
-  /** It takes effect with `move`, unless `holdMs` is 0. */
+  /** Returns a hold that takes effect with its first `move`. With a `holdMs` of 0 it never does. */
   add(holdMs: number): GcHold {
     if (this.#holds.size === 0 && this.#sent === NO_BARRIER) {
       const number = Math.floor(this.#cluster.ports.random.next() * 2 ** 52);

@@ -17,7 +17,7 @@ export interface IdleRegion<Member> {
   /** Checks since `ts` last advanced. */
   silentChecks: number;
   readonly all: Set<IdleSubscription<Member>>;
-  /** Those whose watches do not rest. */
+  /** The subscriptions whose watches are not resting. */
   readonly awake: Set<IdleSubscription<Member>>;
 }
 
@@ -34,9 +34,9 @@ type Group = ResolvedTs & { readonly regions: number[] };
 
 export class IdleSubscriptions<Member> {
   readonly #all = new Map<Name, IdleSubscription<Member>>();
-  /** These have a new resolved ts, which the watch could not use when it came. */
+  /** Subscriptions with a new resolved ts, which the watch could not use when it came. */
   readonly #deferred = new Set<IdleSubscription<Member>>();
-  /** The regions of these were found silent, and may have advanced since. */
+  /** Subscriptions whose regions were found silent, and may have advanced since. */
   readonly #silent = new Set<IdleSubscription<Member>>();
   /** What `takeResolved` returns next, by request id and timestamp. */
   readonly #groups = new Map<string, Group>();

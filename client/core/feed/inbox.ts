@@ -18,7 +18,7 @@ export class FeedInbox {
     this.#deliver();
   }
 
-  /** It follows the messages that have arrived. */
+  /** The reader gets the end only after the messages that have already arrived. */
   end({ code, message }: Pick<CallFailure, "code" | "message">): void {
     this.#end ??= { ok: false, reason: "lost", code, message };
     this.#deliver();

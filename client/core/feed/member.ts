@@ -24,11 +24,11 @@ const ownIdOf = (requestId: bigint): bigint => BigInt.asUintN(ID_BITS, requestId
 
 /** Mutable: a watch, as its streams know it. */
 export interface Owner {
-  /** It shares streams with the watches of the same group. */
+  /** Watches of the same group share their streams. */
   group: number;
-  /** The greatest that it has received. */
+  /** The greatest commit timestamp that the watch has received. */
   commitTs: bigint;
-  /** True until it has tried to subscribe all of its range. */
+  /** True until the watch has tried to subscribe all of its range. */
   isStarting: boolean;
   /** Limits the size of the unread messages on one stream. */
   readonly limitBytes: number;
@@ -63,13 +63,15 @@ export class Member implements FeedStream {
   readonly #registered = new Map<Name, Registration>();
   readonly #unacknowledged = new Set<Name>();
   readonly #idle = new IdleSubscriptions<Member>();
-  /** Those of `#registered` that are not idle. */
+  /** The registrations in `#registered` that are not idle. */
   readonly #active = new Set<Registration>();
   /** The number of registrations of each request id. */
   readonly #counts = new Map<bigint, number>();
   /** By request id: a resolved ts that all its idle subscriptions have got. */
   readonly #sharedTs = new Map<bigint, bigint>();
-  /** The watch learns only with the next shared resolved ts that these have become idle. */
+  /**
+   * Registrations that have become idle, which the watch learns with the next shared resolved ts.
+   */
   readonly #newlyIdle = new Set<Registration>();
   /** What the next `flush` delivers. */
   #events: Event[] = [];

@@ -41,9 +41,11 @@ export class SharedStream {
   readonly #ended = new Ending();
   #joined = 0;
   #idleEvents = 0;
-  /** It stays false with TiKV, and below feature level 8. */
+  /**
+   * Whether the store takes requests to resolve. Never true with TiKV, or below feature level 8.
+   */
   #acceptsResolve = false;
-  /** The same below level 9. */
+  /** Whether such a request may also leave out the regions. Never true below feature level 9. */
   #acceptsResolveAll = false;
   /** Set while the only member has too much unread. */
   #resume: (() => void) | undefined;
@@ -100,7 +102,8 @@ export class SharedStream {
 
   #onEvent(given: Event, touched: Set<Member>): void {
     const { regionId, requestId, idleResolvedTs, event } = given;
-    // Its members leave one by one, and would keep it open for each other if they could join again.
+    // The members leave such a stream one by one. If they could join it again, they would keep it
+    // open for each other.
     if (event?.case === "error" && wrongFeedSource(event.value, this.#sharing.store) !== undefined)
       this.#sharing.stopSharing();
     this.#acceptsResolve ||= given.acceptsResolve;

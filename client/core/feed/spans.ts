@@ -61,7 +61,9 @@ export interface Connection {
 
 /** The idle subscriptions of one request id, which a requested round resolves with one event. */
 export interface IdleGroup extends SpanGroup {
-  /** These have a resolved ts of their own, and join the group with its next one. */
+  /**
+   * Subscriptions that still have a resolved ts of their own. They join at the group's next one.
+   */
   readonly joining: Set<Subscription>;
 }
 
@@ -156,7 +158,7 @@ export class Spans {
     this.#retryLater(span);
   }
 
-  /** Its span is subscribed again. */
+  /** Ends the subscription at its store. Its span is then subscribed again. */
   deregister(subscription: Subscription): void {
     const { connection, route, requestId } = subscription;
     const request = { case: "deregister", value: {} } as const;

@@ -20,7 +20,9 @@ export interface GcWorker {
   readonly plan: CollectionPlan;
   /** The wait before the first check. By default it is the time between two checks. */
   readonly firstWaitMs?: number | undefined;
-  /** These are called before and after each check, whether or not a round is due. */
+  /**
+   * `checking` is called before each check and `checked` after it, whether or not a round is due.
+   */
   readonly checking?: (() => void) | undefined;
   readonly checked?: (() => void) | undefined;
   /** `runsCollector` of the member's current state. */

@@ -72,7 +72,8 @@ async function waitInQueue(
   // An old TiKV ignores `lock_only_if_exists`, and would take the lock.
   if (waitMs > 0 && cluster.stores.areRutile) {
     const { key } = lock;
-    // It requires that the key both exists and does not, so it never takes a lock.
+    // The request only waits. It requires that the key both exists and does not, so it never takes
+    // a lock.
     const fields = {
       mutations: [Mutation.make({ op: Op.PessimisticLock, key, assertion: Assertion.NotExist })],
       lockOnlyIfExists: true,

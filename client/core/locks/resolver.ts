@@ -40,7 +40,7 @@ type TxnStatus =
    * commit.
    */
   | { readonly type: "unwritten" }
-  /** It may still commit. If `pushed`, only above the caller's timestamp. */
+  /** The transaction may still commit; if `pushed`, only above the caller's timestamp. */
   | { readonly type: "alive"; readonly ttlMs: number; readonly pushed: boolean };
 
 type Over = Exclude<TxnStatus, { readonly type: "alive" }>;
@@ -68,9 +68,9 @@ export interface Passage {
 /** A lock of a transaction that may still commit. */
 export interface LiveLock {
   readonly lock: LockInfo;
-  /** How long it lives without a heartbeat. */
+  /** How long the lock lives without a heartbeat. */
   readonly ttlMs: number;
-  /** It will not commit at or below the timestamp of the caller. */
+  /** True if the transaction will not commit at or below the caller's timestamp. */
   readonly pushed: boolean;
 }
 
@@ -236,7 +236,7 @@ export class LockResolver {
         return { type: "alive", ttlMs: leftOf(lock, lock.lockTtl, currentTs), pushed: false };
       }
       if (response.error?.primaryMismatch !== undefined && isPessimistic) {
-        // Its transaction has chosen another primary since and has forgotten this lock.
+        // The lock's transaction has since chosen another primary, and has forgotten this lock.
         return { type: "unwritten" };
       }
       if (response.error !== undefined) throw keyFailure(response.error);

@@ -83,7 +83,7 @@ export async function* mapRegions(
     for (let isLast = false; !isLast;) {
       const subrange = within(rest, await cluster.locate(mapping.newBackoff(), rest.start));
       const results = runOn(mapping, subrange);
-      // Its failure is thrown when its turn comes.
+      // A failure is thrown below, in the order of the regions, and must not count as unhandled.
       results.catch(() => undefined);
       running.push(results);
       isLast = subrange.end === rest.end;

@@ -5,7 +5,7 @@ import type { BytesLike, KeyValue } from "../bytes.ts";
 export interface CoprocessorPlugin {
   /** A semantic version, which clients can require; `0.0.0` by default. */
   readonly version?: string;
-  /** Its result is the reply. What it throws is the client's error. */
+  /** Handles one call. The result is the reply, and a thrown error becomes the client's error. */
   readonly run: (call: PluginCall) => Promise<BytesLike | void> | BytesLike | void;
 }
 

@@ -19,7 +19,7 @@ export interface Queued {
   readonly backoff: Backoff;
 }
 
-/** It exists while its key has a write that has not ended. */
+/** The writes of one key. The queue exists only while one of them has not ended. */
 export interface KeyQueue<W> {
   readonly key: Key;
   /** The write in progress. */

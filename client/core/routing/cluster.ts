@@ -156,7 +156,7 @@ export class Cluster {
     const found = await this.#previousRegions.run(backoff, startKey, (own) =>
       this.placement.previousRegion(own, startKey),
     );
-    // It may have been merged or split meanwhile, so check that it ends at `startKey`.
+    // The region may have been merged or split meanwhile, so check that it ends at `startKey`.
     return found?.region.endKey === startKey ? this.regions.put(found) : undefined;
   }
 

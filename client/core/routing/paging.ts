@@ -46,7 +46,7 @@ export interface PageRequest extends KeyRange {
 
 /** Asks a store to omit the pairs between a page's first and last. An older one returns them. */
 export interface Counting {
-  /** These bound the page, with its omitted pairs. */
+  /** `countLimit` and `pageBytes` bound the whole page, including its omitted pairs. */
   readonly countLimit: number;
   readonly pageBytes?: number;
 }

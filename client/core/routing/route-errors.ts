@@ -205,7 +205,7 @@ export class RouteErrors {
     if (cached > (route.region.regionEpoch?.version ?? 0)) return true;
     this.#regions.forget(route);
     for (const region of regions) {
-      // They were one region until recently, so the replying store probably leads all of them.
+      // The regions were one until recently, so the replying store probably leads all of them.
       const leader = region.peers.find(({ storeId }) => storeId === route.peer.storeId);
       this.#regions.put({ region, leader });
     }

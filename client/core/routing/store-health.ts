@@ -31,7 +31,7 @@ const CONFIRMED_MS = 100;
 class Health {
   /** The region of the first call that was lost since the store's last reply. */
   silentRegion: number | undefined;
-  /** It has answered nothing since it failed a probe and lost a leadership. */
+  /** True if the store has answered nothing since it failed a probe and lost a leadership. */
   isDown = false;
   /** If set, replica reads avoid the store until it answers a probe within `withinMs`. */
   avoided: { readonly sinceMs: number; readonly withinMs: number } | undefined;

@@ -45,7 +45,7 @@ interface Command<Options> {
   readonly options: Options;
   readonly done: Done;
   readonly timer: unknown;
-  /** This is called when the deadline passes or the signal aborts. */
+  /** Called when the deadline passes or the signal aborts. */
   readonly giveUp: () => void;
 }
 

@@ -88,7 +88,7 @@ export class TransactionEnd {
       const { commitTs, how, rest } = await committer.commit(backoff);
       const [keys, ms] = [deletion?.keys ?? writes.length, clock.nowMs() - begunMs];
       log?.({ message: "committed", startTs, commitTs, how, keys, ms });
-      // It has left no lock.
+      // A one-phase commit leaves no lock, so there is nothing to clean up.
       if (how === "one phase" && writeLocks === undefined) return commitTs;
       this.#continueWith(async (later) => {
         await rest(later);

@@ -50,13 +50,13 @@ import { WriteLocks } from "../writes/write-locks.ts";
  * waiting for a lock.
  */
 export class Transaction {
-  /** It reads what was committed at or below this. */
+  /** The start timestamp. The transaction's snapshot has what was committed at or below it. */
   readonly startTs: Timestamp;
   readonly #cluster: Cluster;
   readonly #resolver: LockResolver;
   readonly #snapshot: Snapshot;
   readonly #options: TransactionOptions & ReplicaOptions;
-  /** Ends operations that are given none of their own. */
+  /** Ends the operations that are given no signal of their own. */
   readonly #signal: Signal | undefined;
   readonly #buffer = new Buffer();
   readonly #values = new ValueCopies();

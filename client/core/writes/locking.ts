@@ -187,8 +187,8 @@ export class PessimisticLocks {
   }
 
   /**
-   * Those of `keys` that no other call has locked or asks for. A later call has a greater
-   * for-update ts, so a rollback of these cannot remove its lock.
+   * The keys that no other call has locked or is asking for. A later call has a greater for-update
+   * ts, so a rollback of these keys cannot remove its lock.
    */
   #unwanted(keys: readonly Key[], own?: readonly Key[]): readonly Key[] {
     const wanted = new Set([...this.#waiting.values()].filter((other) => other !== own).flat());

@@ -38,7 +38,7 @@ export interface TransactionOptions {
    * read that key without a lock. With `read_committed` it may do so even then.
    */
   readonly isolation?: Isolation | undefined;
-  /** Its share of a busy store. Default: that of the connection. */
+  /** The share of a busy store that the transaction gets. Default: the connection's priority. */
   readonly priority?: Priority | undefined;
   /**
    * Allows writes although the function of another transaction of this client has made the call.
