@@ -112,7 +112,7 @@ groups:
           summary: The main thread of {{ $labels.instance }} is saturated.
           description: Add stores, or spread the hot keys.
 
-      # It refuses one request for 100 that it admits, or the mean wait exceeds 100 ms.
+      # A store refuses one request for 100 that it admits, or the mean wait exceeds 100 ms.
       - alert: RutileStoreOverloaded
         expr: >-
           sum without (reason) (rate(tikv_admission_refused_total[2m])) > 0.01 * rate(tikv_admission_admitted_total[2m])
