@@ -53,7 +53,7 @@ export interface LogEntry {
   readonly level: "debug" | "info" | "warn" | "error";
   /** A constant sentence. What varies is in `fields`. */
   readonly message: string;
-  /** They may hold keys of the application. */
+  /** The details of the entry, which may include keys of the application. */
   readonly fields: Readonly<Record<string, string | number | boolean | bigint | undefined>>;
 }
 

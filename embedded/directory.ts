@@ -12,10 +12,13 @@ export const STORE_DIRECTORY = "store";
 /** Holds both while a restore or a large import fills them. */
 export const RESTORE_DIRECTORY = "restoring";
 
-/** They say nothing about the data: a node makes them before its log, a new file system at once. */
+/**
+ * Entries that say nothing about the data. A node creates the placeholder before its log, and a new
+ * file system has `lost+found` from the start.
+ */
 const IGNORED = [PLACEHOLDER_FILE, "lost+found"];
 
-/** Without those, locks, and what version control and file browsers leave behind. */
+/** The entries except ignored ones, locks, and what version control and file browsers leave. */
 export const entriesOf = (directory: string): readonly string[] =>
   readdirSync(directory).filter(
     (name) =>

@@ -357,7 +357,8 @@ class LocalNodes implements Nodes {
     const { directory, readOnly, log, warn } = this.#options;
     return {
       log: (level, message, fields) => {
-        // It rises in memory only.
+        // In a read-only database the feature level rises only in memory, so the rise is not
+        // logged.
         if (readOnly && fields?.["feature_level"] !== undefined) return;
         if (message === INCONSISTENT && half === MEMBER_DIRECTORY && fields?.["subject"] === "PD") {
           const text = `${join(directory, half)} ${OLDER_MEMBER}`;

@@ -162,7 +162,7 @@ async function clear(path: string, staging: string): Promise<void> {
   if (other !== undefined)
     throw new ClientError("refused", `${path} is not empty: it holds ${JSON.stringify(other)}`);
   if (names.length === 0) return;
-  // Its lock refuses this while another restore runs.
+  // Another restore that is still running holds the lock of the staged store.
   const store = join(staging, STORE_DIRECTORY);
   const locked = existsSync(store) ? lockDirectory(store) : undefined;
   if (locked?.ok === false) throw new ClientError("refused", locked.detail);

@@ -29,11 +29,11 @@ const HANDSHAKE_MS = 10_000;
 const DRAIN_MS = 250;
 
 const listening = new Set<Listener>();
-/** A copy of the directory would fail at a socket. */
+/** A socket that is left behind would make a copy of the directory fail. */
 const closeAtExit = (): void => listening.forEach((listener) => listener.close());
 
 export class Listener implements Guests {
-  /** That of its socket. */
+  /** The name of the listener's socket. */
   readonly name: string;
   readonly #directory: PinnedDirectory;
   readonly #options: NodesOptions;

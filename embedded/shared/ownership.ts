@@ -29,7 +29,7 @@ export type RoleEnd =
 
 interface Look {
   readonly type: "looked";
-  /** That of the last owner, which may have been killed. */
+  /** The socket of the last owner, which may have been killed. */
   readonly socket: string | undefined;
   /** Whether this process seems to have the permissions of an owner. */
   readonly mayOwn: boolean;

@@ -10,10 +10,10 @@ const MOVED = "its directory was moved or replaced while in use";
 const REMOVED = "its files were removed or replaced while in use";
 
 export class PinnedDatabase {
-  /** Its path is the one that was given. */
+  /** The database's directory, under the path that the caller gave. */
   readonly #directory: PinnedDirectory;
   readonly #withoutLinks: string;
-  /** Their paths are relative to the directory. */
+  /** Folders within the database, whose paths are relative to `#directory`. */
   readonly #folders: PinnedDirectory[] = [];
   #exists = false;
 
