@@ -24,7 +24,7 @@ export interface Rights extends Readonly<Record<KeyMode, Ranges>> {
   readonly hasGcRole: boolean;
   /** The keyspaces of its transactional grants. Undefined stands for a grant without a keyspace. */
   readonly keyspaces: ReadonlySet<number | undefined>;
-  /** It has grants, and each of them is in a keyspace. */
+  /** True if the user has grants, and each of them is in a keyspace. */
   readonly needsKeyspace: boolean;
 }
 

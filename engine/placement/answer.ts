@@ -35,7 +35,7 @@ export type Answer =
  * read.
  */
 export interface CallContext extends ScheduleContext {
-  /** Its `scheduling` is that from before the step: use the field of the context. */
+  /** `leadership.scheduling` is the one from before the step. Use the context's `scheduling`. */
   leadership: Leadership;
   readonly memberLevels: ReadonlyMap<PeerId, { readonly supported: number; readonly atMs: number }>;
 }

@@ -39,7 +39,9 @@ export const NOT_LEADER = "not leader";
 const MOST_RECORDS = 256;
 const MAX_RECORD_BYTES = 1 << 20;
 
-/** These depend on the leader's own window and timers, so a slow disk need not delay them. */
+/**
+ * Calls that depend only on the leader's own window and timers, so a slow disk need not delay them.
+ */
 const FROM_MEMORY: ReadonlySet<Held["call"]["method"]> = new Set(["Tso", "LeaseKeepAlive"]);
 
 /** Role, term or known leader of the member has changed. */

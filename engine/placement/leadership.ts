@@ -56,7 +56,7 @@ export type Purpose =
   | {
       readonly type: "admin";
       readonly ticket: Ticket;
-      /** This is set for a policy change. */
+      /** Set if the command changes the policy. */
       readonly growth?: Growth;
       /** The member that the command removes. */
       readonly removes?: PeerId;

@@ -166,7 +166,7 @@ function sendSnapshot(turn: Turn, to: PeerId, atLeast: LogIndex): void {
   }
   const { bytes } = chunk;
   sendTo(turn, to, { type: "snapshot", term: raft.term, metadata, bytes });
-  // It travels in one message: if that is lost, Raft finds out as with any other message.
+  // The snapshot travels in one message. If that is lost, Raft finds out as with any other.
   turn.raftInputs.push({ type: "snapshot_sent", peer: to, index: applied.index, ok: true });
 }
 

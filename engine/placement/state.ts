@@ -67,7 +67,9 @@ export interface PlacementState {
   readonly storage: StorageState;
   /** The random number of the member's directory; 0 where it has none (`MemberPeer`). */
   readonly directory: number;
-  /** That of the directory with whose member this one has promised to found the cluster. */
+  /**
+   * The number of the directory with whose member this member has promised to found the cluster.
+   */
   readonly founder: number;
   /** Set while this member has no peer in the group: then `raft` stands still. */
   readonly joining: Joining | undefined;

@@ -47,7 +47,9 @@ export type PlacementMessage =
       readonly type: "hello";
       /** The number of the sender's directory; 0 where it has none to offer. */
       readonly directory: number;
-      /** That of the first member's directory with which the sender is to found the cluster. */
+      /**
+       * The number of the first member's directory, with which the sender is to found the cluster.
+       */
       readonly founder: number;
       /** The group, as far as the sender has applied its log; empty where the sender is in none. */
       readonly peers: readonly MemberPeer[];

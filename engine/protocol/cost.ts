@@ -9,7 +9,7 @@ export type Kind =
   | "next_lock"
   | "first_lock"
   | "write"
-  /** These start in the order of their arrival, also in an overload. */
+  /** Raw writes start in the order of their arrival, even in an overload. */
   | "raw_write"
   | "read"
   /** A read that may visit many keys. Its limit says little about how many it will. */

@@ -2,7 +2,7 @@
 import type { ScanResponse } from "./gen/kvrpcpb.ts";
 import type { TikvCall } from "./services.ts";
 
-/** Its request has no context. */
+/** The request of a direct read has no context. */
 export type DirectRead = Extract<TikvCall, { readonly method: "KvBatchGet" | "KvScan" }>;
 
 /** No pair has an error. */

@@ -34,7 +34,7 @@ export const KEY_FIELDS: ReadonlyMap<string, FieldKind> = new Map([
 export function mapRequestKeys<Call extends TikvCall>(call: Call, mapping: KeyMapping): Call {
   const { method, request }: TikvCall = call;
   const mapped = mapMessage(request, mapping, "reverse" in request && request.reverse);
-  // These fields are optional, and empty means absent.
+  // `primaryKey` and `splitKey` are optional. Empty means absent, so they must then stay empty.
   if (method === "KvCommit" && request.primaryKey === EMPTY_KEY) mapped["primaryKey"] = EMPTY_KEY;
   if (method === "SplitRegion" && request.splitKeys.length > 0) mapped["splitKey"] = EMPTY_KEY;
   return { ...call, request: mapped } as unknown as Call;

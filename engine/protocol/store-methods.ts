@@ -42,7 +42,7 @@ interface Work<Request> {
 export interface MethodTraits<Request> extends Work<Request> {
   /** The class of its permission: see `engine/access/methods.ts`. */
   readonly access: "anyone" | "user" | "read" | "write" | "resolve" | "admin" | "change" | "node";
-  /** Its field in `BatchCommands`, if it has one. */
+  /** The method's field in `BatchCommands`, if it has one. */
   readonly command?: BatchCommand;
 }
 
@@ -149,7 +149,7 @@ const TABLE = {
       ({ mutations }) => mutations,
     ),
   },
-  // It is not grouped, because pessimistic locks mostly stay in memory.
+  // Lock requests are not grouped, because pessimistic locks mostly stay in memory.
   KvPessimisticLock: {
     access: "write",
     command: "pessimisticLock",
@@ -237,7 +237,7 @@ const TABLE = {
     returnsValues: () => true,
   },
 
-  // These have limits of their own, or run in chunks.
+  // The next methods have limits of their own, or run in chunks.
   RawCoprocessor: { access: "write", command: "rawCoprocessor", ...NEVER_WAITS },
   KvImport: { access: "change", ...NEVER_WAITS },
   KvDeleteRange: { access: "write", command: "deleteRange", ...NEVER_WAITS },
@@ -249,7 +249,7 @@ const TABLE = {
   },
   KvFlashbackToVersion: { access: "change", command: "flashbackToVersion", ...NEVER_WAITS },
 
-  // These take little work, and a busy store must still answer them.
+  // The next methods take little work, and a busy store must still answer them.
   KvGC: { access: "change", command: "gc", ...NEVER_WAITS },
   SplitRegion: { access: "change", ...NEVER_WAITS },
   CheckLeader: { access: "node", ...NEVER_WAITS },

@@ -1,6 +1,8 @@
 /**
- * The only way in which a step reads tables and files (docs/design/032-disk-reads.md). The turn
- * offers no other: `Turn.tables` and `Turn.data` lack the methods that read.
+ * The only way in which a step reads tables and files (docs/design/032-disk-reads.md). A step must
+ * not wait for the disk, so a read that misses the cache is abandoned, and runs again once its
+ * block has arrived. `Turn.tables` and `Turn.data` lack the methods that read, so that no code can
+ * bypass this.
  */
 import { assert } from "../base/assert.ts";
 import type { Cause } from "../storage/io-counts.ts";
@@ -24,9 +26,12 @@ export type WaiterKind =
   | "feed_values"
   | "reread"
   | "verification"
-  /** Goes on when its client repeats the call. */
+  /**
+   * The scheduler's search for keys of the other kind, raw or transactional. It is not woken: it
+   * goes on when its client repeats the call, or when a later step continues a raw deletion.
+   */
   | "other_kind"
-  /** Gives up if it has to wait. */
+  /** A read that gives up if it would have to wait. */
   | "optional";
 
 const CAUSE_OF: Readonly<Record<WaiterKind | "blocking", Cause>> = {
@@ -50,15 +55,17 @@ const CAUSE_OF: Readonly<Record<WaiterKind | "blocking", Cause>> = {
 };
 
 /**
- * Runs `read`, which must change nothing that outlives a result other than `value`.
+ * Runs `read` against the cache. An attempt may be abandoned part-way, so `read` must leave no
+ * lasting change unless the result is a `value`. The other results are:
  *
- * - `pending`: a block is being read. The waiter `kind` and `id` is woken when it has arrived. A
- *   `blocking` read is never pending.
+ * - `pending`: a block is being read from the disk. The waiter that `kind` and `id` name is woken
+ *   when the block has arrived. A `blocking` read is never pending.
  * - `corrupt`: the step will quarantine the replicas concerned. Sampling and the TTL scan
  *   quarantine none, because they also visit data that newer tables have replaced.
  *
- * A reader that `continues` where this read ends keeps its read-ahead. One that `isSmall` does not
- * wait for the memory that others hold.
+ * Set `continues` if the reader will go on where this read ends, so that its read-ahead is kept.
+ * `cause` says where the disk reads are counted. A read that `isSmall` does not wait for the memory
+ * that other readers hold.
  */
 export function tryRead<T>(
   turn: Turn,
@@ -88,12 +95,12 @@ const outputCount = ({ effects, records, events }: Turn): number =>
 export const isWaiting = ({ tables }: Turn, kind: WaiterKind, id: number): boolean =>
   (tables as TableCache).reads.isWaiting(kind, id);
 
-/** The reader has ended. Without this call its bytes are held for a few seconds. */
+/** Frees the blocks that are held for a reader that has ended. Otherwise they stay for seconds. */
 export function releaseWaiter({ tables }: Turn, kind: WaiterKind, id: number): void {
   (tables as TableCache).reads.release(kind, id);
 }
 
-/** For a failure that a job has met. Later reads of the file will not block. */
+/** Records that a job has failed to read `file`, so that later reads of it do not block. */
 export function noteFailingFile({ tables }: Turn, file: FileName): void {
   (tables as TableCache).reads.failing.add(file);
 }

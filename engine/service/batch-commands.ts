@@ -51,7 +51,7 @@ class Batch {
   readonly ports: BatchPorts<RpcCall>;
   /** Commands not answered yet. */
   open = 0;
-  /** Those that have had to wait, and scans, by their request ids. */
+  /** The scans, and the commands that have had to wait, by request id. */
   readonly cancellable = new Map<number, CommandWaiter>();
   halfClosed = false;
   draining = false;

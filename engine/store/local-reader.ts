@@ -127,7 +127,7 @@ function readLocally(
     emptyRanges: state.emptyRanges.ranges,
     bounds,
     mode: config.region.raw,
-    // They matter only to raw reads, and to reads at `MAX_TIMESTAMP`.
+    // The two clocks matter only to raw reads, and to reads at `MAX_TIMESTAMP`.
     nowSeconds: 0,
     oracleMs: 0,
     mayCount: allows(state.storage.log.level, "range_calls"),

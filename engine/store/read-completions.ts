@@ -64,7 +64,7 @@ export function resumeWaiters(turn: StoreTurn): void {
         break;
       case "write":
       case "import":
-        // Their queues run whatever no longer waits.
+        // Writes and imports need no wake-up here: their queues run whatever no longer waits.
         break;
       default:
         unreachable(kind);

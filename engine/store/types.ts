@@ -319,9 +319,7 @@ export interface LeasesConfig {
 export interface WorkLimits {
   /** Regions that a periodic pass visits in one tick. */
   readonly maxVisits: number;
-  /**
-   * These limit how many of the visited leaders poll their followers, and send a heartbeat to PD.
-   */
+  /** How many of the visited leaders may poll their followers, and send a heartbeat to PD. */
   readonly maxPolls: number;
   readonly maxHeartbeats: number;
   /** Leaders that begin to hibernate in one tick. */

@@ -52,7 +52,7 @@ import {
 
 /** More ids than this in one call are a mistake of the caller. */
 const MOST_IDS = 100_000;
-/** These limit the number and the length of the problems in one store heartbeat. */
+/** Limits on the number and the length of the problems in one store heartbeat. */
 const MAX_PROBLEMS = 32;
 const MAX_PROBLEM_LENGTH = 512;
 const NANOS_PER_MS = 1_000_000n;

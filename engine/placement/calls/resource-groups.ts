@@ -40,7 +40,7 @@ const MIN_PERIOD_MS = 1000;
 const MAX_PERIOD_MS = 60_000;
 const SUCCESS = { body: "Success!" };
 
-/** It exists without a key until it is modified. */
+/** The default group always exists, but has no stored key until it is modified. */
 const DEFAULT_GROUP = ResourceGroup.make({
   name: "default",
   mode: GroupMode.RUMode,

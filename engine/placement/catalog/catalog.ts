@@ -52,7 +52,10 @@ export interface Catalog {
   readonly nextId: number;
   /** Every timestamp ever granted has a physical component below this. */
   readonly windowEnd: number;
-  /** These describe that window to the next leader (`StoredWindow` in `time-estimate.ts`). */
+  /**
+   * The window's length, and the clock's offset and doubt, describe the timestamp window to the
+   * next leader (`StoredWindow` in `time-estimate.ts`).
+   */
   readonly windowLengthMs: number;
   readonly clockOffsetMs: number;
   readonly clockDoubtMs: number;
@@ -293,7 +296,7 @@ function setStoreState(
   if (store.state === StoreState.Tombstone && state !== StoreState.Tombstone) {
     return refused(catalog, "store_tombstone", `store ${id} is tombstone`);
   }
-  // Its removal may have been taken back after the leader had found it empty.
+  // The store's removal may have been cancelled after the leader had found it empty.
   if (store.state === StoreState.Up && state === StoreState.Tombstone) {
     return refused(catalog, "unknown", `store ${id} is not being removed`);
   }

@@ -11,7 +11,7 @@ export const HISTORY_EVENTS = 10_000;
 export const HISTORY_BYTES: number = 16 << 20;
 export const MAX_LEASES = 10_000;
 
-// These are checked when a request arrives.
+// The limits below are checked when a request arrives.
 
 export const MAX_REQUEST_BYTES: number = 3 << 19;
 export const MAX_TXN_OPERATIONS = 128;

@@ -30,9 +30,9 @@ export interface Watch {
 export type Notification = Partial<WatchResponse> & { readonly revision: number };
 
 export interface WatchSet {
-  /** They have sent every event of their keys. */
+  /** The watches that have sent every event of their keys. */
   readonly idle: readonly Watch[];
-  /** They may have something to send, in this order. */
+  /** The watches that may have something to send, in the order in which they are served. */
   readonly pending: readonly Watch[];
   readonly nextId: number;
   /** The answer to the last request, until it is sent. */

@@ -42,7 +42,7 @@ export interface StorePolicy {
   readonly labels: readonly StoreLabel[];
 }
 
-/** It overrides the permanent value until the leader removes it. */
+/** A temporary value overrides the permanent one until the leader removes it. */
 export interface TemporarySetting {
   readonly value: SettingValue;
   /** Wall-clock time. */

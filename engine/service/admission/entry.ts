@@ -50,7 +50,7 @@ export class Entry implements Waiter {
   /** How long its caller waits, as that caller or the operator has stated. */
   timeoutMs: number;
   isWaiting = false;
-  /** Its position among all requests that have had to wait; 0 if it has not. */
+  /** The request's position among all that have had to wait; 0 if it has not waited. */
   sequence = 0;
   queuedAtMs = 0;
   /** A higher rank starts first. */

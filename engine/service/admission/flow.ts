@@ -28,10 +28,10 @@ interface List {
 }
 
 export class Flow {
-  /** Its share of a busy store, relative to a flow of normal priority. */
+  /** The flow's share of a busy store, relative to a flow of normal priority. */
   readonly weight: number;
   readonly waiting: Waiting = new Waiting();
-  /** Its virtual time: the work that it has started, divided by its weight. */
+  /** The flow's virtual time: the work that it has started, divided by its weight. */
   used = 0;
   /** The mean work of its recent scans, and the number of its running ones. */
   scanWork: number = LARGE_WORK;

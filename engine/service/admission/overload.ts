@@ -181,7 +181,7 @@ export class Overload {
     const longMs = LONG_DEADLINE * this.deadlineMs;
     const waitedMs = nowMs - entry.queuedAtMs;
     if (entry.hidesDeadline) {
-      // Its pause must outlast the deadline, or it would return with little time left.
+      // The caller's pause must outlast its deadline, or it would retry with little time left.
       const limitMs = Math.max(this.deadlineMs - CLIENT_GO_PAUSE_MS, CLIENT_GO_PAUSE_MS / 4);
       return entry.isRetry || waitedMs < limitMs ? undefined : Math.ceil(longMs);
     }

@@ -9,7 +9,9 @@ import type { Timers } from "../ports.ts";
 
 /** A scan that has collected more asks no further region. */
 const MAX_BYTES = 32 << 20;
-/** They outlast a transfer of leadership or a split, and end within the clients' timeout of 2 s. */
+/**
+ * Together the pauses outlast a leader transfer or a split, but not the clients' timeout of 2 s.
+ */
 const PAUSES_MS = [10, 40, 150, 400, 800];
 
 export interface PartPorts {

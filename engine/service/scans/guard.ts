@@ -288,7 +288,7 @@ function ask(
   });
 }
 
-/** These clients would take a pair with an error for an empty key. */
+/** Fails the call if a pair has an error, because clients with traits would see an empty key. */
 const askRaw = (
   scan: Scan<RawScanRequest>,
   request: RawScanRequest,

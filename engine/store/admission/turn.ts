@@ -2,5 +2,5 @@
 import type { Uses } from "../context.ts";
 import type { PdTurn } from "../pd/turn.ts";
 
-/** It has no state of its own. */
+/** Admission adds no state of its own to the turn. */
 export type AdmissionTurn = Uses<PdTurn>;

@@ -95,7 +95,8 @@ function readSlice(view: ReadView, source: Source, subscription: Subscription, f
     else if (!gaps.some(({ startKey, endKey }) => inRange(key, startKey, endKey)))
       unrecorded.push({ start: key, end: afterVersions(key) });
   }
-  // These were ingested before regions recorded their gaps, or at a timestamp in the future.
+  // Versions that no known gap covers were ingested before regions recorded their gaps, or at a
+  // timestamp in the future.
   if (unrecorded.length > 0) {
     const { start: startKey, end: endKey } = hullOf(unrecorded);
     rows.gaps([FeedGap.make({ cause: FeedGap_Cause.Ingestion, startKey, endKey })]);

@@ -20,7 +20,7 @@ export interface Feeds {
   readonly regions: IdMap<RegionFeed>;
   /** By `STREAM/REQUEST/REGION`, as clients name them. */
   readonly names: Tree<SubscriptionRef>;
-  /** Those of `names` that are not idle. */
+  /** The subscriptions in `names` that are not idle. */
   readonly activeNames: Tree<SubscriptionRef>;
   /** Sums over all subscriptions. */
   readonly count: number;
@@ -28,7 +28,7 @@ export interface Feeds {
   readonly bytes: number;
   /** True if a stream has something that does not wait for the next tick, as live rows do. */
   readonly isUrgent: boolean;
-  /** These streams send in this step, even if the others wait for the tick. */
+  /** The streams that send in this step, even if the others wait for the tick. */
   readonly urgentStreams: IdMap<Ticket>;
   /** The stream that was served last. */
   readonly served: Ticket;
@@ -69,14 +69,14 @@ export interface Round {
 /** The requests of watches, at each stage of a round. The maps are by subscription id. */
 export interface RequestedRounds {
   readonly waiting: IdMap<ResolveRequest>;
-  /** These wait for PD's timestamp. */
+  /** The requests that wait for PD's timestamp. */
   readonly started: readonly ResolveRequest[];
   /** The same two stages for requests that name no regions, by `STREAM/REQUEST`. */
   readonly waitingWatches: Tree<WatchRequest>;
   readonly startedWatches: Tree<WatchRequest>;
   /** The epochs of support on which the leases of unchanged regions rest, by store. */
   readonly supporters: ReadonlyMap<StoreId, number>;
-  /** These wait until their index is applied. */
+  /** The requests that wait until their index is applied. */
   readonly confirmed: IdMap<ResolveRequest & Confirmation>;
   /** No round starts before this monotonic time. */
   readonly nextAt: number;
@@ -135,7 +135,7 @@ export interface Resolved extends SubscriptionRef {
 export interface Subscription extends SubscriptionRef {
   readonly stream: Ticket;
   readonly request: ChangeDataRequest;
-  /** It lasts while the replica leads in this term. */
+  /** The subscription lasts while the replica leads in this term. */
   readonly term: Term;
   /** Encoded keys within the region. */
   readonly range: KeyRange;
@@ -153,16 +153,16 @@ export interface Subscription extends SubscriptionRef {
   readonly isListed: boolean;
   /** The tombstones that an interrupted read of the first item's old value has skipped. */
   readonly skipped: TombstoneRuns | undefined;
-  /** The last one that was queued, or the checkpoint. */
+  /** The last resolved ts that was queued, or else the checkpoint. */
   readonly resolvedTs: Timestamp;
   readonly confirmed: Confirmation | undefined;
-  /** It has no locks and nothing to send, and shares the resolved ts of its region. */
+  /** An idle subscription has no locks and nothing to send, and shares its region's resolved ts. */
   readonly isIdle: boolean;
 }
 
 export interface TrackedLock {
   readonly startTs: Timestamp;
-  /** It commits above this. */
+  /** The lock's transaction can commit only above this timestamp. */
   readonly bound: Timestamp;
 }
 

@@ -1,4 +1,6 @@
-/** Keeps subscriptions and their sums, and ends them. Nothing of one follows its error. */
+/**
+ * Keeps subscriptions and their sums, and ends them. A subscription sends nothing after its error.
+ */
 import { assert } from "../../base/assert.ts";
 import { type Key, prefixEnd } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
@@ -91,7 +93,7 @@ export function setSubscription(turn: FeedTurn, given: Subscription): void {
 
 /** Ends the idleness of a subscription. */
 export function activate(turn: FeedTurn, given: Subscription): void {
-  // It precedes the next resolved ts of the idle ones, which the rows might not.
+  // The notice precedes the next resolved ts of the idle subscriptions, which the rows might not.
   queueNotice(turn, given.stream, given.request, NO_ROWS);
   setSubscription(turn, { ...given, isIdle: false });
 }

@@ -20,7 +20,7 @@ export interface FlowState {
 
 /** A write that flow control applies to. Commits and rollbacks are exempt. */
 export type IncomingWrite =
-  /** It has passed all checks. */
+  /** A raw write that has passed all checks and only remains to be proposed. */
   | { readonly type: "raw"; readonly region: RegionId; readonly proposal: RawProposal }
   | {
       readonly type: "transactional";

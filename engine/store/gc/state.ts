@@ -16,7 +16,7 @@ export interface GcState {
   /** Points that are not enforced yet, and when PD reported them (`grace.ts`). */
   readonly announced: { readonly points: SafePoints; readonly at: number } | undefined;
   readonly round: GcRound | undefined;
-  /** They precede the round while the store catches up after a start. */
+  /** Probes run before the round while the store catches up after a start. */
   readonly probes: Probes | undefined;
   /** The last complete scan of each region, by `idKey`. */
   readonly scanned: tree.Tree<RegionScan>;

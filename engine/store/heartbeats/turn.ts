@@ -4,5 +4,5 @@ import type { ReplicasTurn } from "../replicas/turn.ts";
 import type { LoadTurn } from "../load/turn.ts";
 import type { FlowTurn } from "../flow/turn.ts";
 
-/** It has no state of its own. */
+/** Heartbeats add no state of their own to the turn. */
 export type HeartbeatsTurn = Uses<ReplicasTurn & LoadTurn & FlowTurn>;

@@ -63,7 +63,7 @@ function onOpened(turn: ImportTurn, stream: Ticket, { method, request }: ImportC
       return beginIngest(turn, { stream, method }, request.context, request.ssts);
     case "DuplicateDetect":
       return beginDetect(turn, stream, request);
-    // These tune RocksDB for ingested files. Here ingested tables need no special mode.
+    // In TiKV the next three calls tune RocksDB for ingestion. Rutile needs no special mode.
     case "SwitchMode":
     case "AddForcePartitionRange":
     case "RemoveForcePartitionRange":

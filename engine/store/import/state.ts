@@ -39,13 +39,13 @@ export interface Upload {
   readonly isRaw: boolean;
   /** Set if its chunks are data files. It then has no `keys` until its tables are built. */
   readonly restore?: RestoreRules;
-  /** Its first and last user key; of raw pairs, the stored key. */
+  /** The upload's first and last user key; for raw pairs, the stored keys. */
   readonly keys: readonly [first: Key, last: Key] | undefined;
   readonly pairs: number;
-  /** Its least and greatest commit timestamp. */
+  /** The upload's least and greatest commit timestamp. */
   readonly minTs: bigint;
   readonly maxTs: bigint;
-  /** Set once it is known that it cannot be ingested as tables. */
+  /** Set once it is known that the upload cannot be ingested as tables. */
   readonly takesLog: boolean;
   readonly activeAt: number;
 }
@@ -54,11 +54,11 @@ interface JobBase {
   readonly stream: Ticket;
   /** Set if the job serves this unary call. `stream` then only names the job. */
   readonly caller?: Caller | undefined;
-  /** Its call has ended, and it only waits for its ingest entry. */
+  /** The job's call has ended, and the job only waits for its ingest entry. */
   readonly isCancelled?: boolean;
-  /** The disk write or batch that it waits for. */
+  /** The disk write or batch that the job waits for. */
   readonly awaits: Ticket | undefined;
-  /** When it last made progress. */
+  /** When the job last made progress. */
   readonly activeAt: number;
 }
 
@@ -145,7 +145,7 @@ export interface IncomingTables {
   readonly activeAt: number;
   /** When the leader was last sent `writing` or `waiting`. */
   readonly noticeAt?: number;
-  /** They can be deleted once this entry is applied. */
+  /** The tables can be deleted once this entry is applied. */
   readonly releaseAt: LogIndex | undefined;
   /** Set while their replica is absent. Its removal is in a log batch before this ticket. */
   readonly absentAt?: Ticket | undefined;

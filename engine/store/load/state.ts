@@ -44,7 +44,7 @@ export interface FlowWindow {
   readonly openReads: ReadonlyMap<Ticket, number>;
   /** By region: those whose requests are sampled. */
   readonly candidates: ReadonlyMap<number, SplitCandidate>;
-  /** These two describe the earlier windows. */
+  /** `processor` and `hotspots` describe the earlier windows, not the current one. */
   readonly processor: ProcessorUse | undefined;
   readonly hotspots: readonly Hotspot[];
 }
@@ -60,9 +60,9 @@ export interface ProcessorUse {
 }
 
 export interface SplitCandidate {
-  /** Since when its reads exceed a split threshold. */
+  /** Since when the region's reads exceed a split threshold. */
   readonly readSinceMs: number | undefined;
-  /** Its flow in the last complete window. */
+  /** The region's flow in the last complete window. */
   readonly flow: Readonly<Counters>;
   /** Recent requests, oldest first, and the size of their keys. */
   readonly samples: readonly Sample[];

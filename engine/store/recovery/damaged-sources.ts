@@ -73,7 +73,7 @@ export function verifySome(turn: RecoveryTurn, tables: readonly TableMeta[]): re
   return tables.slice(count);
 }
 
-/** They become region borders, which must not divide the versions of a key. */
+/** The ends of a damaged range become region borders, which must not divide a key's versions. */
 function bordersOf(turn: RecoveryTurn, damage: TableDamage): KeyRange {
   const { summary, smallest, largest } = findTable(turn.data.current(), damage.table)!;
   const hasVersions = summary?.hasRawKeys === false || [smallest, largest].some(isEncodedKey);

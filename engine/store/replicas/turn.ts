@@ -3,5 +3,5 @@ import type { Uses } from "../context.ts";
 import type { LocksTurn } from "../locks/turn.ts";
 import type { TimestampsTurn } from "../timestamps/turn.ts";
 
-/** It has no state of its own. */
+/** The handling of replicas adds no state of its own to the turn. */
 export type ReplicasTurn = Uses<LocksTurn & TimestampsTurn>;

@@ -1,7 +1,12 @@
 /**
- * The minimum safe ts of a store. Replicas whose safe ts is one that a store shares (`shared.ts`)
- * count as one, so only the worklist `unshared` is visited. A replica returns to that list when its
- * descriptor changes, it gets a timestamp of its own, or a store adds it to its set or removes it.
+ * The minimum safe ts of a store's replicas, which the store reports to PD.
+ *
+ * Visiting every replica for each report would cost too much. Most replicas take their safe ts from
+ * the one timestamp that their leader's store shares for all its unchanged regions (`shared.ts`).
+ * `sharers` lists those replicas by that store, and each such group counts once. Only the replicas
+ * on the worklist `unshared` are visited one by one. A replica returns to that list when its
+ * descriptor changes, it gets a timestamp of its own, or a store adds its region to the shared set
+ * or removes it.
  */
 import * as idMap from "../../base/id-map.ts";
 import type { RegionId, StoreId } from "../../base/ids.ts";
@@ -13,15 +18,18 @@ import { withLists } from "../../region/worklists.ts";
 import { isBeingAdded, leastSafeTs, safeTsOf, setResolver } from "./safe-ts.ts";
 import type { ResolverTurn } from "./turn.ts";
 
-/** The list is longer than this for a round or two after a store has failed or started. */
+/** The worklist `unshared` is longer than this for a round or two after a store fails or starts. */
 const MANY_UNSHARED = 256;
 
-/** True if the list is long, and one of its replicas shows that the minimum has not risen. */
+/**
+ * True if a report can be skipped: `unshared` is too long to visit cheaply, and one of its replicas
+ * still has the safe ts that was last reported, so the minimum has not risen.
+ */
 export function isMinimumHeld(turn: ResolverTurn): boolean {
   const { unshared } = turn.replicas.worklists;
   const { reported } = turn.resolver;
   if (unshared.size <= MANY_UNSHARED || reported === undefined) return false;
-  // A new PD leader has no report.
+  // A new PD leader lacks the earlier reports, so an unchanged minimum is still repeated in time.
   if (turn.now.monotonicMs - reported.at >= turn.storeConfig.resolveMs / 2) return false;
   const holds = (region: RegionId): boolean => {
     const replica = turn.replicas.get(region);
@@ -43,7 +51,10 @@ export function minSafeTs(turn: ResolverTurn): Timestamp {
   return leastSafeTs(turn, others, least);
 }
 
-/** Takes the replicas that share a timestamp or are removed off the list. Returns the others. */
+/**
+ * Takes off `unshared` the replicas that are gone, and those that share a store's timestamp, which
+ * it enters in `sharers`. Returns the replicas that stay on the list.
+ */
 export function pruneUnshared(turn: ResolverTurn): readonly Replica[] {
   const { replicas, resolver } = turn;
   const { unshared } = replicas.worklists;
@@ -73,13 +84,17 @@ export function pruneUnshared(turn: ResolverTurn): readonly Replica[] {
   return others;
 }
 
-/** The store whose timestamp is the replica's safe ts, whatever more the replica applies. */
+/**
+ * The store whose shared timestamp is the replica's safe ts, and remains so however many more
+ * entries the replica applies. Undefined if the replica must be visited on its own.
+ */
 function sharingStore({ resolver }: ResolverTurn, replica: Replica): StoreId | undefined {
   let only: readonly [StoreId, Timestamp, UnchangedRegion] | undefined;
   for (const [store, { ts, regions }] of resolver.shared) {
     const entry = idMap.get(regions, regionId(replica));
     if (entry === undefined) continue;
-    // The set of a former leader's store still has the region, and either may advance next.
+    // The region is also still in the set of a former leader's store. Either timestamp may advance
+    // next, so neither can stand for the replica.
     if (only !== undefined) return undefined;
     only = [store, ts, entry];
   }

@@ -160,7 +160,7 @@ export function continueScans(turn: ResolverTurn): void {
     // A scan is void once the region's range has changed.
     if (replica === undefined || epochOf(replica.region).version !== scan.version) continue;
     if (replica.applied < scan.index) {
-      // It must not hold up the next round of the other regions.
+      // A replica that is behind must not hold up the next round of the other regions.
       if (!isRoundDue(turn)) waiting.push(scan);
       continue;
     }

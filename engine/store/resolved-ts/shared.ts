@@ -48,7 +48,7 @@ export function leadsAnyRegion(turn: ResolverTurn): boolean {
 export function canShare(turn: ResolverTurn, replica: Replica): boolean {
   const { raft } = replica;
   if (!isLeader(raft) || !isQuiescent(raft) || !isHibernating(turn, replica)) return false;
-  // Its earlier followers must first be told of its removal.
+  // A region that is still in the set must leave it first, so that its earlier followers are told.
   if (idMap.has(ownRegions(turn), regionId(replica))) return false;
   return supportingQuorum(turn, replica) !== undefined;
 }

@@ -20,13 +20,13 @@ export function isFreezeDue(turn: SpaceTurn): boolean {
   return layers.length === 0 && (isWanted || turn.disk.loggedBytes >= config.freezeLogBytes);
 }
 
-/** These apply states are durable: each group forgets what they hold. */
+/** A flush has made `applyStates` durable, so each region truncates the log that they cover. */
 export function onFlushed(
   turn: SpaceTurn,
   applyStates: readonly ApplyState[],
   isMemtable: boolean,
 ): void {
-  // The regions that it does not list have become idle, and need not retain entries any longer.
+  // Regions that the flush does not list have become idle, and need not retain entries any longer.
   if (isMemtable) truncateFlushedLogs(turn, new Set(applyStates.map(({ region }) => region)));
   const { layers } = turn.storage.tree;
   for (const applyState of applyStates) {

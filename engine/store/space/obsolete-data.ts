@@ -87,7 +87,7 @@ export function continueSampling(turn: SpaceTurn): void {
     const overlaps = overlapsOf(turn.storage.tree.version, table);
     if (overlaps === undefined) continue;
     if (table.entries === 0) {
-      // It holds only range tombstones, which are obsolete with nothing below them.
+      // The table holds only range tombstones, which are obsolete if no older table overlaps it.
       if (overlaps.older.length === 0) stepDisk(turn, { type: "purge", table });
       continue;
     }

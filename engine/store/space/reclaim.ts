@@ -58,7 +58,10 @@ function check(turn: SpaceTurn): void {
   startSampling(turn);
 }
 
-/** Its flush would free little, and move the recently written keys to where reads are slower. */
+/**
+ * Flushing a memtable without deletes would free little, and would move the recently written keys
+ * to where reads are slower.
+ */
 const isWorthKeeping = ({ bytes, hasDeletes }: Memtable): boolean =>
   bytes >= KEPT_MEMTABLE_BYTES && !hasDeletes;
 

@@ -111,7 +111,7 @@ function memoryConflict(
   const { concurrency } = turn.timestamps;
   if (concurrency.locks.size === 0) return undefined;
   if (call.method === "Coprocessor") {
-    // Its footprint also covers the gaps between its ranges.
+    // Check each range, because the request's footprint also covers the gaps between them.
     const snapshot = snapshotOf(call.request.context, call.request.startTs);
     for (const { start, end } of call.request.ranges) {
       const range = rangeOf({ startKey: start, endKey: end });

@@ -25,7 +25,7 @@ export const concernsRegions = (change: Change): boolean =>
   change.type === "remove_stores" ||
   (change.type === "stop" && change.stores.length > 0);
 
-/** Those that the change concerns, and those of which that is not known. */
+/** The regions that the change concerns, and the unreported ones, which it might concern. */
 export const regionsToCheck = (change: Change, { regions }: Layout): readonly Region[] =>
   regions.flatMap(({ region, isReported }) =>
     concernsRegions(change) && (!isReported || concerns(change, region)) ? [region] : [],

@@ -42,7 +42,10 @@ export function checkRegion(context: CheckerContext, info: RegionInfo): boolean 
   return true;
 }
 
-/** These hold for any peers that a leader reports. The simulator also judges a plan's goal. */
+/**
+ * Asserts only what holds for any peers that a leader may report. The simulator also judges the
+ * plan's goal.
+ */
 function assertRepair(info: RegionInfo, { steps }: OperatorPlan): void {
   const stores = new Set(info.region.peers.map(({ storeId }) => storeId));
   let voters = new Set(arrangementOf(info).voters);

@@ -205,7 +205,7 @@ function isMisplaced(
   const others = peers.filter((peer) => peer !== learner);
   if (!meetsIsolationLevel(pool, rule, learner.storeId, others)) return true;
   if (freesVoter(fit, learner)) return false;
-  // It could not make way for a better one.
+  // Without this setting the learner could not be removed to make way for a better one.
   if (!viewOf(context).settings["enable-remove-extra-replica"]) return false;
   const best = selectStore(context, info, rule, others, rivalsOf(fit.rules, rule));
   return (

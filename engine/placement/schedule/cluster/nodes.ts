@@ -48,7 +48,7 @@ export function shareNode(nodes: Nodes, a: number, b: number): boolean {
 export const sharesNodeWith = (nodes: Nodes, store: number, others: readonly Placed[]): boolean =>
   nodes.size > 0 && others.some(({ storeId }) => shareNode(nodes, store, storeId));
 
-/** Those of `peers` that share a node with an earlier one. */
+/** The peers that share a node with an earlier one in the list. */
 export const surplusOf = <T extends Placed>(nodes: Nodes, peers: readonly T[]): readonly T[] =>
   nodes.size === 0
     ? []

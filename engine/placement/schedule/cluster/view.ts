@@ -42,7 +42,7 @@ export interface StorePool {
   readonly zones: ReadonlyMap<number, number>;
   /** Covers the whole cluster, and not only the matching stores. */
   readonly nodes: Nodes;
-  /** Those that are up, in ascending order of id. */
+  /** The pool's stores that are up, in ascending order of id. */
   readonly up: readonly StoreInfo[];
   /** For any placement of the rule's peers, one of these is as far from them as any store is. */
   readonly representatives: readonly StoreInfo[];

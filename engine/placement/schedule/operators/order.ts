@@ -40,7 +40,7 @@ export function orderFields(order: Order, info: RegionInfo): Partial<RegionHeart
     case "remove":
       return { changePeer: changeOf(order.peer, ConfChangeType.RemoveNode) };
     case "rearrange": {
-      // Its leader goes on to the second half by itself.
+      // The region's leader leaves a joint configuration by itself, and needs no further order.
       if (info.region.peers.some(isJoint)) return {};
       return { changePeerV2: ChangePeerV2.make({ changes: order.changes }) };
     }
