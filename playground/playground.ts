@@ -267,7 +267,7 @@ export class Playground {
       const { status, text } = await fetchText(`${this.scheme}://${address}`, call);
       return status === 200 ? (JSON.parse(text) as unknown) : undefined;
     } catch {
-      // It is starting.
+      // The server is still starting.
       return undefined;
     }
   }
