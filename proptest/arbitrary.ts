@@ -90,9 +90,14 @@ const ALL_FAULTS: readonly AnyFaultName[] = [...FAULT_NAMES, ...ALL_CALL_FAULTS]
 const CLUSTER_ONE_IN = 20;
 /** Wrong clocks are the only timed fault that a program can tell from all faults at its calls. */
 const CLOCKS_ONE_IN = 5;
-/** These have no other fault: while one process is stalled, the others finish without it. */
+/**
+ * One run in so many has interleavings as its only fault, so that the other processes can finish
+ * while one is stalled.
+ */
 const INTERLEAVINGS_ONE_IN = 4;
-/** The other runs have as many kinds of fault as are allowed. */
+/**
+ * One run in so many draws its number of kinds of fault. The others have as many as are allowed.
+ */
 const FEWER_ONE_IN = 6;
 
 const SMALLEST = { stores: 1, members: 1, settings: "usual" } as const;

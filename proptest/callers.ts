@@ -36,7 +36,7 @@ const ownPath = (file: string): string =>
 
 export const isLibrary = (file: string): boolean => LIBRARY.test(file);
 
-/** These packages answer `node:http` in memory, with timers and random ids of their own. */
+/** Packages that answer `node:http` in memory, with timers and random ids of their own. */
 const HTTP_MOCKS = /^(?:nock|msw|@mswjs[\\/]interceptors)$/;
 
 export const isOurs = (file: string): boolean =>

@@ -104,7 +104,7 @@ export class Turns {
   readonly #found: (call: Caller | undefined) => void;
   /** The progress counter; undefined between turns. */
   #steps: Steps | undefined;
-  /** Its value when the last callback started. */
+  /** The value of the progress counter when the last callback started. */
   #seen: number | undefined;
 
   /** `found` receives the real call that resumed the code, if known. */

@@ -178,7 +178,7 @@ function end(here: Inside, call: string, status: number): void {
     throw here.refuse(problem) ?? new ProcessEnded("the simulation has ended");
   }
   const error = status === 0 ? undefined : new Error(`${name} has ended with ${call}`);
-  // Its function has returned, so nobody waits for it any more.
+  // The function of the process has returned, so no caller is left to receive the error.
   if (error !== undefined && life.hasFinished) here.uncaught(error);
   life.exit(error);
   throw new ProcessEnded(`${name} has ended with ${call}`);

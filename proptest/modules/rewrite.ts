@@ -109,7 +109,7 @@ function rewriteDefault(
   };
   const keywords = { start, end: start + find("default").end, text: ";" };
   if (name !== undefined) return [keywords];
-  // It stays a declaration, which a cyclic import can call before this module has run.
+  // A function stays a declaration, so a cyclic import can call it before this module has run.
   if (isFunction) return [keywords, insertion(start + find("(").start, ` ${DEFAULT}`)];
   return [{ ...keywords, text: `;const ${DEFAULT} =` }, insertion(end, ";")];
 }

@@ -78,7 +78,9 @@ export interface Activity {
   /** The start timestamps under which a transaction may have committed. */
   startTimestamps: readonly bigint[];
   state: "open" | "committing" | "ended" | "rolled back";
-  /** Its last event: the time, the number of log lines before it, and its place among all. */
+  /**
+   * The last event: its time, the number of log lines before it, and its place among all events.
+   */
   last: { readonly timeUs: number; readonly lines: number; readonly order: number };
 }
 

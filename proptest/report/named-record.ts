@@ -12,7 +12,7 @@ const KEYS_PER_WRITER = 2;
 
 export interface NamedRecord {
   readonly text: string;
-  /** Its first and its last writer. */
+  /** The record's first and last writer. */
   readonly activities: readonly Activity[];
 }
 

@@ -24,7 +24,7 @@ export interface Place {
 export class Versions {
   readonly #archive: VersionArchive;
   readonly #names = new Map<Activity, string>();
-  /** These three are by start timestamp. */
+  /** The next three collections are keyed by start timestamp. */
   readonly #transactions = new Map<bigint, Activity>();
   readonly #commitTimestamps = new Map<bigint, bigint>();
   readonly #locking = new Set<bigint>();

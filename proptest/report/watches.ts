@@ -18,7 +18,7 @@ export interface Watching {
   readonly start: Activity;
   readonly range: KeyRange;
   readonly life: Life | undefined;
-  /** It delivers no commit up to this timestamp, except in its snapshot. */
+  /** The watch delivers no commit up to this timestamp, except in its snapshot. */
   readonly fromTs: bigint;
   readonly hasSnapshot: boolean;
   /** The timestamps of its first and last events. It has delivered all commits between them. */
