@@ -121,7 +121,8 @@ export function createDriver<State, Input, Effect>(
     const inputs = queue;
     queue = [];
     run(inputs);
-    // They get their own step, because the previous one has completed what they waited for.
+    // The grouped inputs get their own step, because the previous step has completed what they
+    // waited for.
     if (group.isDue()) run(group.take());
     if (isBusy) schedule();
   };

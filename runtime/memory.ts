@@ -52,7 +52,7 @@ const AMPLE_GARBAGE_BYTES = 96 * MIB;
 const AMPLE_COUNTED_BYTES = 192 * MIB;
 /** With less, full collections would follow each other without a pause. */
 const LEAST_GARBAGE_BYTES = 32 * MIB;
-/** These values are percentages. */
+/** The bounds and the step of the heap's growth between full collections, in percent. */
 const [MIN_GROWTH, MAX_GROWTH, GROWTH_STEP] = [50, 400, 25];
 const MIN_COUNTED_GROWTH = 10;
 

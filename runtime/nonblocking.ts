@@ -49,7 +49,7 @@ function openStandardError(): WriteSome {
     const fd = openSync(`/proc/self/fd/${STDERR}`, WRITE_WITHOUT_WAITING);
     return (bytes) => writeSome(fd, bytes);
   } catch {
-    // It is a socket, as under systemd, or it belongs to another user.
+    // Standard error is a socket, as under systemd, or it belongs to another user.
     return writerOfSharedDescriptor();
   }
 }

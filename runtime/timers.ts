@@ -7,7 +7,7 @@ export const TIMERS: Timers<NodeJS.Timeout> = {
   clear: (timer) => clearTimeout(timer),
 };
 
-/** These do not keep the process alive. */
+/** Timers that do not keep the process alive. */
 export const BACKGROUND_TIMERS: Timers<NodeJS.Timeout> = {
   ...TIMERS,
   set: (ms, run) => setTimeout(run, ms).unref(),

@@ -22,9 +22,9 @@ const RESERVED_THREADS = 3;
 /** The child starts when this many reads have queued within `DEMAND_MS`, or behind others. */
 const DEMAND_READS = 128;
 const DEMAND_MS = 1000;
-/** It also starts when none of the running reads completes for this long, as on a bad sector. */
+/** The child also starts when no running read completes for this long, as on a bad sector. */
 const STALL_MS = 500;
-/** It ends after this long without a read. After a failure the next one starts no sooner. */
+/** The child ends after this long without a read. After a failure, a new one waits as long. */
 const CHILD_IDLE_MS = 30_000;
 
 interface Read {
@@ -189,7 +189,7 @@ export class AsyncReader {
     this.#dispatch();
   }
 
-  /** Its reads return to the head of the queue. */
+  /** Kills the child, and returns its unfinished reads to the head of the queue. */
   #stopChild(): void {
     clearTimeout(this.#idleTimer);
     if (this.#child?.pid !== undefined) {

@@ -21,7 +21,7 @@ export function withBlockingSyncs(
   return {
     ...pooled,
     fdatasync(fd, after) {
-      // Its time would include the other work of the thread.
+      // A sync on a busy thread is not measured, because its time would include the other work.
       if (!mayBlock()) return pooled.fdatasync(fd, after);
       const begunMs = nowMs();
       return (meanMs < SLOW_MS ? blocking : pooled).fdatasync(fd, (error) => {

@@ -16,9 +16,9 @@ import { bytesAt, namesIn, type Queries, statsAt, statsOf } from "./queries.ts";
 
 /** The files that a restart would need. */
 export interface NeededFiles {
-  /** Those that the node appends to. */
+  /** The files that the node appends to. */
   readonly current: readonly FileName[];
-  /** All of them. It is called only after a change of the directory. */
+  /** All needed files. Called only after a change of the directory. */
   readonly all: () => readonly FileName[];
 }
 

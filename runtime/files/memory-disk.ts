@@ -95,7 +95,7 @@ export class MemoryDisk implements NodeDisk {
   /** No other program can fill this disk. */
   reserveSpace(): void {}
 
-  /** It holds no file descriptors. */
+  /** A disk in memory holds no file descriptors. */
   closeSome(): void {}
 
   close(): Promise<void> {

@@ -71,12 +71,12 @@ export class UnusedDirectory {
       this.#comparedAt = ctimeMs;
       return this.#describeEntries() !== this.#entries;
     } catch {
-      // It was removed, or is no longer readable.
+      // The directory was removed, or is no longer readable.
       return true;
     }
   }
 
-  /** With locks, but without what file browsers leave behind. */
+  /** Describes the entries, including locks but not what file browsers leave behind. */
   #describeEntries(): string {
     const path = pathOf(this.pinned);
     return readdirSync(path)

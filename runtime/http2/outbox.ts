@@ -24,7 +24,7 @@ export const KEPT_PAYLOAD_BYTES: number = SLAB_BYTES;
 export class Outbox {
   /** Frames that the kernel has not taken yet. */
   framedBytes = 0;
-  /** Those, and the data that waits in streams. */
+  /** `framedBytes` plus the data that still waits in streams. */
   unsentBytes = 0;
   readonly #socket: Socket;
   readonly #budget: SendBudget;

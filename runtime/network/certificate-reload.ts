@@ -27,7 +27,7 @@ export function watchCertificates(
     try {
       const { ca, cert, key } = read();
       if (!ca.equals(tls.ca) || !cert.equals(tls.cert) || !key.equals(tls.key)) {
-        // These throw on a file that is half written, and on a key of another certificate.
+        // Parse before use: a half-written file, or the key of another certificate, throws here.
         createSecureContext({ ca, cert, key });
         const authority = new X509Certificate(ca).subject;
         const expires = new X509Certificate(cert).validTo;

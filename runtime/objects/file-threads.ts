@@ -12,7 +12,7 @@ const IDLE_MS = 5000;
 /** The data of reads and writes passes through a buffer of this size, which its thread shares. */
 const BUFFER_BYTES = 1 << 20;
 
-/** It is text, so that it also runs from an application's bundle. */
+/** The thread's program is text, not a file, so that it also runs from an application's bundle. */
 const PROGRAM = `
 const modules = Promise.all([import("node:fs"), import("node:worker_threads")]);
 modules.then(([fs, { parentPort, workerData }]) =>

@@ -165,7 +165,9 @@ async function makeMissing(path: string, files: FileCalls): Promise<string | und
   return first;
 }
 
-/** It fails for a user outside the group, and where the file system has no owners. */
+/**
+ * Ignores a failure, which is normal for a user outside the group or a file system without owners.
+ */
 async function giveToHeir(path: string, parent: DirectoryAccess, files: FileCalls): Promise<void> {
   const heir = heirIn(parent);
   if (heir !== undefined) await files.lchown(path, ...heir).catch(() => undefined);

@@ -127,7 +127,7 @@ export class S3Bucket {
         const cause = reply.message || (reply as NodeJS.ErrnoException).code;
         problem = `no reply from ${new URL(this.url).origin}: ${cause}`;
       } else if (hasExpired(reply, credentials)) {
-        // This is no sign that the endpoint works, so a start with old keys fails soon.
+        // A refusal of expired keys does not count as an answer, so a start with them fails soon.
         problem = describe(reply, credentials);
         if (credentials.isRenewable !== true)
           throw new StorageError(`${problem} (${NOT_RENEWABLE})`);
