@@ -135,7 +135,7 @@ const stats =
     return `${JSON.stringify(value)} on ${chosen.map(({ id }) => id).join(" ")}`;
   };
 
-/** Its regions notice within two seconds. A store that returns needs snapshots of some. */
+/** The store's regions notice within two seconds. On its return, some need snapshots. */
 function setRunning(stores: Stores, store: ModelStore, nowMs: number, isRunning: boolean): string {
   if (stores.isUp(store.id) === isRunning) return "";
   store.downSinceMs = isRunning ? Infinity : nowMs;

@@ -72,7 +72,7 @@ export const loadSplits: Scenario = {
     },
     earlySplits("raw keys", { ...WORKLOAD, inserts: 3, registers: 2, timestamps: 0, splits: 0 }),
     earlySplits("transactions", { ...NO_WORKLOAD, recorded: 3 }),
-    // These two must cause no split.
+    // The next two variants must cause no split.
     {
       name: "light load",
       weight: 1,

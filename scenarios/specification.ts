@@ -105,7 +105,7 @@ export const extremeArguments: Scenario = {
     lifeTimesMs: [1000, 600_000],
     thinkMs: 10,
   },
-  // These two write keys of their own.
+  // The two excluded faults write keys of their own.
   faults: dense.faults.filter(({ type }) => type !== "overload" && type !== "hold_window"),
   // Tables hold many of the longest keys, as they do in production.
   settings: "usual",

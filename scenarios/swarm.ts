@@ -151,7 +151,7 @@ export const withForeignFaults = (scenario: Scenario): Scenario => ({
   ],
 });
 
-/** They destroy data or remove stores on the assumption that the rest of the cluster stays. */
+/** Faults that destroy data or remove stores, assuming that the rest of the cluster survives. */
 const UNFIT_FOR_DISASTERS: readonly Fault["type"][] = [
   "wipe",
   "log_rot",
@@ -309,7 +309,7 @@ export const swarmTransactions: Scenario = {
   name: "swarm-transactions",
   summary: "any faults and features at once around recorded transactions, checked for isolation",
   features: SWARM_FEATURES.filter((feature) => !feature.includes("keyspace")),
-  // Its features need the whole time to meet each other.
+  // The features of this scenario need the whole time to meet each other.
   lengths: undefined,
   variants: [{ name: "", weight: 1, change: (scenario) => scenario }, DENSE, BUSY],
   // A restore forgets barriers and etcd keys, and raises the safe point past running transactions.

@@ -1,7 +1,7 @@
 /** What a batch with a time limit runs beyond the default batch, and how it divides its time. */
 import { YIELDS } from "./yields.ts";
 
-/** These are too long for a batch of many seeds, but their checks are in no other scenario. */
+/** Scenarios that are too long for a batch of many seeds, but have checks that no other one has. */
 export const TIMED_ONLY: readonly string[] = ["cost"];
 
 /** Each scenario of the default batch gets so many runs early, whatever its yield. */
