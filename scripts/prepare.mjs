@@ -43,7 +43,7 @@ function restoreGlobalDirectory() {
   return target;
 }
 
-/** They were in the directory that the link has replaced. */
+/** The runtime dependencies were in the directory that the link has replaced. */
 function copyRuntimeDependencies(target) {
   const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
   for (const [path, { dev, devOptional, link }] of Object.entries(packages)) {
