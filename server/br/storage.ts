@@ -88,7 +88,7 @@ function openS3(allowed: readonly AllowedStorage[], s3: S3, signal: Signal): Obj
   });
 }
 
-/** Those of the request, or else the store's own. */
+/** The credentials of the request, or else the store's own. */
 function credentialsOf({
   accessKey,
   secretAccessKey,

@@ -20,7 +20,7 @@ export interface Subject {
 }
 
 export interface Issuer {
-  /** Its certificate, in DER. */
+  /** The issuer's certificate, in DER. */
   readonly raw: Buffer;
   readonly key: KeyObject;
 }

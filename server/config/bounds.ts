@@ -27,7 +27,7 @@ export function boundsProblems(
   return groups.map((prefixes) => allProblems(prefixes.flatMap(linesOf)));
 }
 
-/** These keys have bounds only while their feature is on, so that feature's module checks them. */
+/** Keys that have bounds only while their feature is on, so that feature's module checks them. */
 export const CHECKED_WHEN_ON: readonly string[] = ["security.permissions.", "security.encryption."];
 
 function isOutside({ kind, bounds }: Setting, value: unknown): boolean {

@@ -33,7 +33,7 @@ const DEFAULT_FIELDS = {
   placement: { ...DEFAULT_CONFIG, maxLevel: LATEST_LEVEL },
   configuredCollection: DEFAULT_PLAN,
 };
-/** These prefixes only give the lines of a message their order. A new key needs none. */
+/** Prefixes of keys, which only order the lines of an error message. A new key needs no entry. */
 const KEY_ORDER = ["max-", "tick-", "election-", "tso-", "gc.run-", ""];
 
 /** Flags, which override the file. */

@@ -26,7 +26,7 @@ type ScheduleFile = FileOf<ScheduleTable>;
 
 const NAMES = Object.keys(SETTINGS) as readonly SettingName[];
 
-/** These have their own fields in `PlacementConfig`, and a file has only lower bounds for them. */
+/** Settings with their own fields in `PlacementConfig`. In a file they have only lower bounds. */
 const OWN_FIELDS: Partial<Record<SettingName, Pick<Setting, "field" | "bounds">>> = {
   "max-replicas": { field: "placement.maxReplicas", bounds: [1] },
   "location-labels": { field: "placement.locationLabels" },

@@ -41,7 +41,7 @@ export const TIKV_UPSTREAM: Upstream = {
     ["dfs", [[{}], "data is stored on the local disk only"]],
   ]),
   translate(key, value) {
-    // These two may be plain milliseconds.
+    // TiKV also accepts a plain number of milliseconds for these two settings.
     if (typeof value === "number" && /^pessimistic-txn\.(wait-for|wake-up)-/.test(key))
       return `${value}ms`;
     // TiKV turns its status server off. The nearest to that is any free loopback port.

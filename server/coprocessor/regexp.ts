@@ -89,7 +89,7 @@ export const compileRegexp: EvalPorts["regexp"] = (pattern, budget) => {
     },
     matches(text) {
       cost.work = WORK.matchStep;
-      // It would scan the rest of the text again for every match.
+      // The prefilter would scan the rest of the text again for every match.
       compiled.prefilter = null;
       return matches(regexp.matcher(text), budget);
     },

@@ -1,4 +1,8 @@
-/** Samples of requested keys, which show how the load is distributed within a region. */
+/**
+ * Samples of requested keys, which show how the load is distributed within a region. Stores send
+ * them in their heartbeats. This module pools the samples of several heartbeats, and chooses the
+ * keys at which the dashboard's heat map divides a region into rows.
+ */
 import type { Key } from "../../engine/base/bytes.ts";
 import { ceilMemcomparable } from "../../engine/base/memcomparable.ts";
 import type { KeySample } from "../../engine/protocol/gen/pdpb.ts";
@@ -6,7 +10,7 @@ import { decodeBorder } from "./text.ts";
 
 export type RequestKind = "reads" | "writes";
 
-/** The samples of one kind each stand for the same number of requests. */
+/** Sampled keys by kind of request. Within a kind, each stands for the same number of requests. */
 export type KeySamples = Readonly<Record<RequestKind, readonly KeySample[]>>;
 
 /** Samples, and the rates of the requests that they stand for. */
@@ -15,22 +19,27 @@ export interface WeighedSamples {
   readonly rates: Readonly<Record<RequestKind, number>>;
 }
 
-/** For each kind, in a heartbeat and in a period of the heat map. */
+/** The most samples of each kind, both in one heartbeat and in one period of the heat map. */
 export const MAX_KEY_SAMPLES = 256;
-/** A longer key is cut. This is a whole number of memcomparable groups, 128 bytes when decoded. */
+/** A longer key is cut to this length: 16 whole memcomparable groups, or 128 bytes when decoded. */
 export const SAMPLED_KEY_BYTES = 144;
-/** Fewer rows would join the branches of a prefix so unevenly that even load shows stripes. */
+/**
+ * If a prefix has more branches than rows, neighbouring branches share a row. With fewer rows than
+ * this, they would be shared so unevenly that an even load shows stripes, so the prefix stays
+ * whole.
+ */
 const MIN_ROWS_TO_JOIN = 5;
 
-/** One sample of all `parts`, in key order. */
+/** Merges `parts` into one set of samples in key order, weighing each part by its rates. */
 export function poolSamples(parts: readonly WeighedSamples[]): KeySamples {
   return { reads: poolKind(parts, "reads"), writes: poolKind(parts, "writes") };
 }
 
 /**
- * Divides the ascending, distinct `keys` into at most `most` rows, by their prefixes. Rows of equal
- * load would all have one colour, and so would hide the hot range. Returns the borders between
- * rows.
+ * Divides the ascending, distinct `keys` into at most `most` rows, and returns the borders between
+ * the rows. The keys branch at the first byte in which they differ, and each branch is divided
+ * again with an equal share of the rows. Dividing by load instead would give all rows one colour,
+ * and so hide the hot range.
  */
 export function bordersAmong(keys: readonly Key[], most: number): readonly Key[] {
   if (keys.length < 2 || most < 2) return [];
@@ -69,7 +78,9 @@ function poolKind(parts: readonly WeighedSamples[], kind: RequestKind): readonly
 }
 
 /**
- * The prefix of `key` up to the byte at `depth`. A part of a tuple or a character is unreadable.
+ * The border at which the branch of `key` begins: its prefix through the byte at `depth`. If the
+ * cut would fall in anything but printable ASCII, the border is the whole key, because a part of a
+ * tuple element or of a character cannot be displayed.
  */
 function borderBefore(key: Key, depth: number): Key {
   const whole = decodeBorder(key);

@@ -23,7 +23,7 @@ interface Totals {
   readonly base: Load;
   /** What listed regions had beyond `base`. */
   readonly listed: Map<number, Load>;
-  /** Those of the last heartbeat. */
+  /** The key samples of the last heartbeat. */
   keys?: WeighedSamples;
   /** A store that reports less often than samples are taken keeps its rates until then. */
   expiresMs: number;

@@ -15,7 +15,10 @@ export interface Finisher {
 
 const LOG_EVERY_MS = 60_000;
 
-/** It connects to other nodes, with this node's certificate, only once it has a lock to resolve. */
+/**
+ * The finisher connects to other nodes, with this node's certificate, only once it has a lock to
+ * resolve.
+ */
 export function createFinisher(
   pdEndpoints: readonly string[],
   tls: NodeTls | undefined,

@@ -9,7 +9,7 @@ import type { Logger } from "../../runtime/log.ts";
 
 /** A running node. */
 export interface RunningNode {
-  /** Its listening addresses by name, for display. */
+  /** The node's listening addresses by name, for display. */
   readonly endpoints: Readonly<Record<string, string>>;
   /** Refuses new calls, finishes running ones within a bound, and closes the disk. */
   stop(): Promise<void>;

@@ -57,8 +57,8 @@ const ON_LEADER: Resources = [
 const FOLLOWER_READS: Resources = [configRoutes, regionRoutes];
 
 /**
- * These count, select or rank regions by their reports, so a new leader delays them. A plain list
- * of regions is not delayed, because it shows which ones have no known leader.
+ * Routes that count, select or rank regions by their reports, so a new leader delays them. A plain
+ * list of regions is not delayed, because it shows which ones have no known leader.
  */
 const NEED_REPORTS: ReadonlySet<string> = new Set([
   "GET /stores",
