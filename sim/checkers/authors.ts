@@ -36,7 +36,7 @@ export interface FlashbackRange {
   readonly targetTs: bigint;
   readonly start: Key;
   readonly end: Key;
-  /** This is absent until the client starts the flashback's second phase. */
+  /** Absent until the client starts the flashback's second phase. */
   readonly commitTs?: bigint;
 }
 

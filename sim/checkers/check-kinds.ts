@@ -3,7 +3,7 @@ import { INTERNAL_CHECKS } from "./internal-checks.ts";
 
 export type CheckKind = "guarantee" | "mechanism" | "efficiency";
 
-/** These bound the time, work or space that correct results take. */
+/** Checks that bound the time, work or space that correct results take. */
 export const EFFICIENCY_CHECKS: readonly string[] = [
   "balance",
   "blocking reads",
@@ -30,10 +30,10 @@ export const EFFICIENCY_CHECKS: readonly string[] = [
   "work per step",
 ];
 
-/** These also fail for a stale read, a lost version or an incomplete backup. */
+/** Internal checks that also fail for a stale read, a lost version or an incomplete backup. */
 const INTERNAL_GUARANTEES: readonly string[] = ["read index", "replica bounds", "log backup steps"];
 
-/** These state how the engine keeps its guarantees. Another correct engine could fail them. */
+/** Checks of how the engine keeps its guarantees. Another correct engine could fail them. */
 export const MECHANISM_CHECKS: readonly string[] = [
   ...INTERNAL_CHECKS.filter(
     (check) => !EFFICIENCY_CHECKS.includes(check) && !INTERNAL_GUARANTEES.includes(check),

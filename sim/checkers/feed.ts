@@ -36,7 +36,7 @@ export class Delivery {
   readonly what: string;
   /** Encoded keys. */
   readonly range: KeyRange;
-  /** It claims to be complete in (from, resolvedTs]. */
+  /** The delivery claims to be complete in (from, resolvedTs]. */
   readonly from: bigint;
   resolvedTs: bigint;
   protected readonly world: World;
@@ -75,7 +75,9 @@ export class Delivery {
     return undefined;
   }
 
-  /** It claims to be complete up to `ts`, except in the encoded ranges `gaps`. */
+  /**
+   * Checks the claim that the delivery is complete up to `ts`, except in the encoded ranges `gaps`.
+   */
   advance(ts: bigint, gaps: readonly KeyRange[] = []): FeedProblem {
     const { commitsByTs: commits } = archiveOf(this.world);
     const { start, end } = this.range;

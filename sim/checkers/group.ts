@@ -24,10 +24,10 @@ export interface Group {
   readonly committed: Committed;
   /** Maps the `entryKey` of each configuration entry seen to the configuration in words. */
   readonly configurations: Map<number, string>;
-  /** Those that were committed, in the order of the log, and where. */
+  /** The committed configurations with their indexes, in the order of the log. */
   readonly settled: { readonly index: number; readonly words: string }[];
   readonly members: Map<PeerId, Member>;
-  /** Its range, as the replica knew it that was furthest; undefined while nobody has any data. */
+  /** The region's range as its most advanced replica knew it; undefined while none has any data. */
   range: Range | undefined;
 }
 

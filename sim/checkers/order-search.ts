@@ -30,7 +30,10 @@ interface Frame<State> {
   readonly state: State;
   /** The operation that ends first among those that are left. */
   readonly due: number;
-  /** Those that may come next, by their ends. They determine which operations are ordered. */
+  /**
+   * The operations that may come next, sorted by their ends. They determine which operations are
+   * already ordered.
+   */
   readonly ready: readonly number[];
   /** The place in `ready` of the one being tried, and its remaining ways. */
   at: number;

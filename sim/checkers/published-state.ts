@@ -67,7 +67,7 @@ export interface ProcessRecord {
   /** Monotonic time of the last audit, and what it found past its deadline. */
   auditedMs: number;
   overdue: ReadonlySet<string>;
-  /** Its last tick, its last late one, and until when they show an overload. */
+  /** When the process last ticked and last ticked late, and until when it counts as overloaded. */
   readonly ticks: { lastMs: number | undefined; lateMs: number; overloadedUntilMs: number };
   auditedPlacement: PlacementState | undefined;
   /** Open reads of PD and duplicate detections: their group's commit index when they arrived. */

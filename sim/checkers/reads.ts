@@ -96,7 +96,7 @@ export function checkRead(world: World, reader: Reader, call: TikvCall, reply: T
   const request = call.request as kv.BatchGetRequest & kv.ScanRequest;
   const errors = response.pairs.flatMap(({ error }) => error ?? []);
   if (errors.some(({ locked }) => locked === undefined)) return;
-  // Its entries are compared when the backup is complete.
+  // The entries of a scan into a file are compared when the backup is complete.
   if (method === "KvScan" && request.file !== undefined) return;
   const locked = errors.map((error) => error.locked!);
   const keys = response.pairs.map(({ key, error }) => error?.locked?.key ?? key);

@@ -76,7 +76,7 @@ function logProblem(machine: StoreMachine, intact: Export, now: Now, random: Ran
   const opened = openForSalvage(tables, config, now);
   if (alsoLost !== "none") return opened.ok ? `is exported without ${alsoLost}` : undefined;
   if (opened.ok) {
-    // It warns of a torn end.
+    // Salvage may take the damage for a torn end of the log, provided that it warns.
     if (opened.effects.some((one) => one.type === "log" && one.level === "warn")) return undefined;
     const found = exportOf(salvageSource(opened.state, tables, now), now.wallMs);
     const problem = differenceOf(intact, found);

@@ -58,7 +58,7 @@ export interface ArchivedRegion {
   /** The last entry in the archive, and the region's version after it. */
   applied: number;
   version: number;
-  /** Its encoded range, by version. */
+  /** The region's encoded range, by version. */
   readonly ranges: Map<number, KeyRange>;
   /** By index, how many `commits` came before that entry. */
   readonly commitsBefore: Map<number, number>;

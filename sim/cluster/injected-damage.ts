@@ -12,9 +12,12 @@ import type { World } from "../kernel/world.ts";
 export interface DamagedReplica {
   readonly store: number;
   readonly region: Region;
-  /** It has applied all its entries, and must keep as much as a replica in service. */
+  /** The replica has applied all its entries, and must keep as much as a replica in service. */
   readonly isComplete?: boolean;
-  /** It is complete, and its file is intact. So it is no lost copy, and withholds no fault. */
+  /**
+   * The replica is complete and its file is intact, so the damage will pass. It is no lost copy,
+   * and does not hold back other faults.
+   */
   readonly isPassing?: boolean;
   /** The number of the event in which its repair became durable. */
   repairedAt: number;

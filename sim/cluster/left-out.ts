@@ -6,13 +6,13 @@ import { faultLog } from "./fault-log.ts";
 
 /** What is wrong permanently with a server that is left out. */
 export type PermanentFault =
-  /** It keeps its current faults, if any. */
+  /** The server keeps its current faults, if any. */
   | "as it is"
   | "down"
   | "still"
   /** No link to another server works. */
   | "cut off"
-  /** It cannot send (`mute`), or cannot receive (`deaf`). */
+  /** The server cannot send (`mute`), or cannot receive (`deaf`). */
   | "mute"
   | "deaf"
   | "slow disk";

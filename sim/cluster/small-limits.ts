@@ -81,7 +81,9 @@ export const smallValuesOf = ({ productionTimers }: Knobs): SmallValues =>
 
 const overridesOf = (knobs: Knobs): SmallValues => ({ ...smallValuesOf(knobs), ...THRESHOLDS });
 
-/** Those that a scenario sets. Only their names are paths. */
+/**
+ * The overrides among the knobs that a scenario sets. Only overrides have a dotted path as name.
+ */
 export const fixedOverrides = (given: Partial<Knobs>): FieldOverrides =>
   Object.fromEntries(
     Object.entries(given).filter(([name]) => name.includes(".")),

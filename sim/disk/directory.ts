@@ -63,7 +63,10 @@ export class Directory {
   }
 }
 
-/** It holds files, not names: a rename survives without the creation before it. */
+/**
+ * A link holds the file's content, not its old name. So a rename can survive a loss of power even
+ * if the creation before it does not.
+ */
 function apply(files: Map<FileName, Content>, { removed, added }: Link): void {
   if (removed !== undefined) files.delete(removed);
   if (added !== undefined) files.set(...added);

@@ -270,7 +270,7 @@ export class SimulatedDisk implements DiskReader {
     return this.#harmed;
   }
 
-  /** Those whose stored bytes a fault has destroyed. Only they can excuse a lost copy. */
+  /** The files whose stored bytes a fault has destroyed. Only they can excuse a lost copy. */
   get corrupted(): ReadonlySet<FileName> {
     return this.#corrupted;
   }

@@ -9,7 +9,10 @@ import { seconds } from "../base/trace/trace.ts";
 export type ClockFaultEvent =
   | { readonly type: "clock_drift"; readonly machine: string; readonly millionths: number }
   | { readonly type: "clock_step"; readonly machine: string; readonly us: number }
-  /** It then runs on from where it stood, or from where it would be. */
+  /**
+   * After the freeze, the clock runs on from where it stood, or if `caughtUp` from where it would
+   * be.
+   */
   | { readonly type: "clock_freeze"; readonly machine: string; readonly caughtUp: boolean };
 
 export const CLOCK: TimedFault<

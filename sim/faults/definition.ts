@@ -39,11 +39,13 @@ type Fields<Event> = {
 };
 
 interface Common<S extends Spec> {
-  /** The types under which scenarios list it. */
+  /** The types under which scenarios list the fault. */
   readonly types: readonly S["type"][];
-  /** Whether it seldom stops a cluster. It then continues while other faults are suspended. */
+  /**
+   * Whether the fault seldom stops a cluster. A mild fault continues while others are suspended.
+   */
   isMild?(spec: S): boolean;
-  /** It is left out of runs in which work takes no time. */
+  /** The fault is left out of runs in which work takes no time. */
   readonly needsTiming?: true;
   /**
    * Called once in every run, to subscribe to events. `end` is not called after the safety phase,
@@ -55,7 +57,7 @@ interface Common<S extends Spec> {
 
 /** A fault that occurs at drawn intervals. Each occurrence is an event that schedules can store. */
 export interface TimedFault<S extends Spec, Event extends StoredFaultEvent> extends Common<S> {
-  /** Its types of events, and their fields. */
+  /** The fault's types of events, and the fields of each. */
   readonly events: { readonly [E in Event as E["type"]]: Fields<E> };
   /** Draws a target and parameters. Undefined if there is no target. */
   draw(world: World, random: Random, spec: S, lastsUs: number): Event | undefined;

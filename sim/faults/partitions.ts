@@ -135,7 +135,7 @@ function describeCut({ shape, nodes, links }: CutFaultEvent, lastsUs: number): s
   }
 }
 
-/** Those that the first node can send to, with itself, and those that it cannot. */
+/** The two sides in words: the first node with all that it can send to, and the other nodes. */
 function sidesOf(nodes: readonly string[], links: readonly NamedLink[]): readonly string[] {
   const beyond = new Set(links.filter(([from]) => from === nodes[0]).map(([, to]) => to));
   const sorted = nodes.toSorted((a, b) => (a < b ? -1 : 1));

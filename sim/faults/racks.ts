@@ -14,10 +14,10 @@ import { type TimedFault, lasting } from "./definition.ts";
 
 export interface RackFaultEvent {
   readonly type: "rack";
-  /** What it is called, as `rack 2`. */
+  /** The rack's name, such as `rack 2`. */
   readonly rack: string;
   readonly loses: "power" | "network";
-  /** Its servers, and how long after the end of a power loss each one starts. */
+  /** The rack's servers, and how long after the end of a power loss each one starts. */
   readonly servers: readonly { readonly machine: string; readonly afterUs: number }[];
 }
 

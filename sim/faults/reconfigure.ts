@@ -44,7 +44,10 @@ export const RECONFIGURE: TimedFault<ReconfigureSpec, Reconfiguration> = {
   },
 };
 
-/** It stays who it is, where it is. */
+/**
+ * Gives the server the configuration of `knobs`. It keeps its identity, addresses and labels, and
+ * what the whole cluster must agree on: the raw key format and the number of replicas.
+ */
 function change(machine: Machine, knobs: Knobs): void {
   if (machine.kind === "store") {
     const { address, statusAddress, labels, seed, region } = machine.config;

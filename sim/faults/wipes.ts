@@ -38,7 +38,7 @@ export const WIPE: TimedFault<WipeSpec, Wipe> = {
   isMild: () => true,
 };
 
-/** It is back, empty, after `lastsUs`. */
+/** Destroys the store's disk. The store starts again, empty, after `lastsUs`. */
 export function wipe(world: World, faultEvent: Wipe, lastsUs: number): InjectedFault | undefined {
   const machine = storeCalled(world, faultEvent.machine);
   if (machine === undefined || machine.status === "broken") return undefined;

@@ -57,7 +57,7 @@ export type PlacementTransition = Transition<
 /** A replica before and after a step that has changed it. */
 export type ReplicaChange = readonly [before: Replica | undefined, after: Replica];
 
-/** This is emitted after each event of the queue. */
+/** Emitted after each event of the queue. */
 export const EVENT_HANDLED: EventType<[event: WorldEvent]> = eventType();
 
 /** A message or a part of a call enters the network. A lost packet has no arrivals. */
@@ -72,7 +72,7 @@ export const PACKET_SENT: EventType<
 /** A node sends a request or a stream message to a server. */
 export const REQUEST_SENT: EventType<[request: unknown]> = eventType();
 
-/** This is emitted before the caller gets the outcome. */
+/** Emitted before the caller gets the outcome. */
 export const CALL_ENDED: EventType<[call: Call, outcome: Outcome]> = eventType();
 
 /** A Raft message is among the effects of a step. Region 0 is PD. */
@@ -80,10 +80,10 @@ export const RAFT_MESSAGE_PRODUCED: EventType<
   [machine: Machine, region: number, from: PeerId, to: PeerId, message: RaftMessage]
 > = eventType();
 
-/** This is emitted after a start or a step. */
+/** Emitted after a store has started or taken a step. */
 export const STORE_CHANGED: EventType<[machine: StoreMachine, state: StoreState]> = eventType();
 
-/** This is emitted after a start or a step. */
+/** Emitted after a PD member has started or taken a step. */
 export const PLACEMENT_CHANGED: EventType<[machine: PlacementMachine, state: PlacementState]> =
   eventType();
 
@@ -100,7 +100,7 @@ export const REPLICA_DETACHED: EventType<
   [machine: StoreMachine, before: Replica | undefined, replica: Replica]
 > = eventType();
 
-/** This is emitted with the last state of the replica. */
+/** Emitted with the last state of the replica. */
 export const REPLICA_REMOVED: EventType<[machine: StoreMachine, replica: Replica]> = eventType();
 
 /** A server has started. Its effects have not been performed yet. */
@@ -113,7 +113,7 @@ export const STORE_STEPPED: EventType<[step: StoreTransition]> = eventType();
 /** The effects of the step have not been performed yet. */
 export const PLACEMENT_STEPPED: EventType<[step: PlacementTransition]> = eventType();
 
-/** This is emitted before each effect. */
+/** Emitted before a server performs each effect. */
 export const EFFECT_STARTING: EventType<[machine: Machine, effect: ServerEffect]> = eventType();
 
 /** A server sends a message to another one. */

@@ -126,9 +126,9 @@ export interface Process {
   status: "up" | "paused" | "down" | "broken";
   /** Milliseconds of its own clock between two ticks. */
   readonly tickMs: number;
-  /** This is set if the process skips idle ticks. */
+  /** Set if the process skips idle ticks. */
   ticks?: TickTimer | undefined;
-  /** Its permanent losses of data. */
+  /** The server's permanent losses of data. */
   readonly losses: Loss[];
   /** Counts starts and stops. Events of an earlier incarnation are ignored. */
   incarnation: number;
@@ -242,7 +242,7 @@ export interface Call {
   readonly owner: Owner;
   /** The caller no longer waits: answered, timed out, or gone. */
   over: boolean;
-  /** This is set while the server works on the call. */
+  /** Set while the server works on the call. */
   ticket: Ticket | undefined;
 }
 

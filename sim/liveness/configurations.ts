@@ -7,7 +7,10 @@ import { isInitialized } from "../../engine/region/descriptor.ts";
 import { type Replica, storeOf } from "../../engine/region/replica.ts";
 import type { Placed } from "../cluster/replicas.ts";
 
-/** Those that may be in force. A restart forgets what was applied, but not what is in the log. */
+/**
+ * The configurations that may be in force. A restart forgets what was applied, but not what is in
+ * the log.
+ */
 export function configurationsOf(placed: readonly Placed[]): readonly Configuration[] {
   const latest = latestOf(placed);
   const applied = Math.min(...latest.map((replica) => replica.applied));
@@ -28,7 +31,7 @@ export function latestOf(placed: readonly Placed[]): readonly Replica[] {
   return replicas.filter(({ region }) => confVerOf(region) === latest);
 }
 
-/** Those configurations by store ids. A joint one gives two; an unknown store is -1. */
+/** The same configurations by store id. A joint one gives two, and an unknown store is -1. */
 export function arrangementsOf(placed: readonly Placed[]): readonly Arrangement[] {
   const storesOf = (peers: readonly PeerId[]): number[] =>
     peers.map((peer) => placed.flatMap(({ replica }) => storeOf(replica, peer) ?? [])[0] ?? -1);

@@ -74,7 +74,7 @@ export async function awaitSpaceBound(world: World): Promise<void> {
   }
 }
 
-/** This is called for a scenario that names the deviation. */
+/** Turns on the reclamation of space in a store whose scenario has turned it off. */
 function enableReclamation(store: StoreMachine): void {
   const { state } = store;
   if (state?.config.space.checkMs !== 0) return;

@@ -60,7 +60,7 @@ function requestedOf({ state, inbox }: PlacementMachine, add: Add): void {
   }
 }
 
-/** Those that may cost the region a member that it needs. */
+/** The changes of `order` that may cost the region a member that it needs. */
 function changesOf(order: Order): readonly ChangePeer[] {
   if (order.type === "rearrange") return order.changes;
   return order.type === "remove" ? [changeOf(order.peer, ConfChangeType.RemoveNode)] : [];

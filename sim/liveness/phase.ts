@@ -202,7 +202,7 @@ const besidesClients = (world: World): readonly Lack[] =>
 /** The progress of the audit. Mutable. */
 export interface Audit {
   readonly client: Client;
-  /** Its current step, for the log of a run that ends before the audit does. */
+  /** The audit's current step, for the log of a run that ends before the audit does. */
   doing: string;
   done: boolean;
   readonly seen: Map<Key, number>;

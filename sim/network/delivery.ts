@@ -6,12 +6,16 @@ import type { Delivery, Network, Packet } from "./state.ts";
 
 export const freshDelivery = (): Delivery => ({ held: false, delays: [] });
 
-/** Empties a list that has an element or two: to set its length would cost more. */
+/** Empties a list of one or two elements, for which setting its length would cost more. */
 export function clear(list: number[]): void {
   while (list.length > 0) list.pop();
 }
 
-/** Draws it from the network's profile and its holds. */
+/**
+ * Draws the fate of `packet` into `delivery`, with one delay for each copy that arrives. The
+ * profile may lose the packet. Otherwise a matching hold decides, or else the profile's latency and
+ * duplication do.
+ */
 export function drawDelivery(
   network: Network,
   packet: Packet,

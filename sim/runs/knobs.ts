@@ -129,7 +129,7 @@ export const USER_KNOBS: Partial<Knobs> = {
   readSliceWork: DEFAULT_STORE.reads.sliceWork,
 };
 
-/** These have one of their extremes in every seed. */
+/** Knobs that have one of their extremes in every seed. */
 const IN_EVERY_SEED: readonly (keyof Knobs)[] = ["preallocateBytes", "partitionBlocks"];
 
 export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference: boolean): Knobs {

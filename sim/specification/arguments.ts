@@ -98,7 +98,7 @@ export const REPLICAS: Generators<{
   replicaRead: oneIn(4, "leader", "follower", "any"),
   staleRead: oneIn(6, true, true, false),
   matchLabels: orExtreme(oneIn<Record<string, string>>(16, { zone: "a" }, { host: "host1" }), {}),
-  // It changes no result outside a transaction's function.
+  // `separate` changes no result outside a transaction's function.
   separate: constant(undefined),
 };
 

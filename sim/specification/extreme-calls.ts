@@ -37,7 +37,7 @@ export const EXTREME_OPERATIONS: readonly Operation[] = [
   ...weighted(
     {
       "oversized put": oversized<undefined>(LONGEST_KEY, ({ client }) => client),
-      // It sends two heartbeats per millisecond, so it gets little time.
+      // A lock of 1 ms causes two heartbeats per millisecond, so the call gets little time.
       "shortest lock": generator(
         8,
         { key: anyKey, pessimistic: boolean() },

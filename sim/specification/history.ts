@@ -69,9 +69,9 @@ export interface Causes {
 
 /** The keys on which a call may conflict with others, in any of its attempts. Mutable. */
 export interface Claim {
-  /** The keys that it writes or locks. */
+  /** The keys that the call writes or locks. */
   readonly keys: Set<string>;
-  /** Its serializable reads, or the range that it deletes. */
+  /** The call's serializable reads, or the range that it deletes. */
   readonly ranges: Selection[];
   /** When its current attempt began, and what has happened since, if the host knows that. */
   startMs: number;
@@ -126,7 +126,7 @@ export interface Watch {
   readonly events: readonly { readonly commitTs: bigint; readonly changes: readonly Change[] }[];
 }
 
-/** It has begun after `low`, and by `high` its keys were as at `ts` again. */
+/** A flashback that began after `low`. By `high`, its keys were as at `ts` again. */
 export interface Flashback extends Readonly<Record<"ts" | "low" | "high", bigint>> {
   readonly type: "flashback";
   readonly what: string;

@@ -107,7 +107,9 @@ class Judge {
     return this.#lifeTime(read, ts) ?? ts;
   }
 
-  /** It may miss the newest version of a key, which can still be locked, but not the one before. */
+  /**
+   * Such a read may miss a key's newest version, which can still be locked, but not the one before.
+   */
   #readCommitted(read: Read, low: bigint, high: bigint): string | undefined {
     const model = this.#model;
     const keys = [...read.seen.map(({ key }) => key), ...model.keys((key) => covers(read, key))];
@@ -232,7 +234,7 @@ class Judge {
     return left.length > 0 ? `leaves ${show(left)}` : undefined;
   }
 
-  /** It has made the deletes that no other call may have made. */
+  /** Checks the reported count, which must include the deletes that no other call can have made. */
   #count(deletion: RangeDeletion): string | undefined {
     const deletes = this.#deletes(deletion);
     const own = deletes.filter((version) => this.#writers.get(version) === 1);

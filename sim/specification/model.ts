@@ -38,7 +38,7 @@ export class Model {
     );
   }
 
-  /** It may be a delete, or have expired. */
+  /** The newest version at `ts`, even if it is a delete or has expired. */
   newest(key: string, ts: bigint): Version | undefined {
     return this.#versions.get(key)?.[this.#count(key, ts) - 1];
   }

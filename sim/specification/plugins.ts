@@ -18,7 +18,7 @@ export async function callPlugin(
   const rule: Rule = {
     ...PAGED,
     errors: [mayThrow && "refused"],
-    // It locates so many regions, one after another, before it waits for the first result.
+    // The client locates this many regions, one by one, before it waits for the first result.
     firstStages: (options.concurrency ?? DEFAULT_CONCURRENCY) + 1,
     isSentOnce: options.atMostOnce !== false,
   };

@@ -46,7 +46,7 @@ import { expectTimelyRollback, rollbackMs } from "./waits.ts";
 export interface Open extends View {
   readonly reader: Transaction;
   readonly attempt: Attempt;
-  /** Its beginning. */
+  /** When the transaction began. */
   readonly start: Instant;
 }
 
@@ -334,7 +334,8 @@ export async function transaction(
         try {
           for (const step of body) await step(caller, open);
         } catch (error) {
-          // It has been judged. Only a call that runs out of attempts makes a new error of it.
+          // The body's error is already judged. Only a call that runs out of attempts makes a new
+          // one.
           const reason = reasonOf(error) ?? false;
           errors.splice(0, Infinity, RETRIED.includes(reason) && reason);
           bodyError = error;

@@ -20,11 +20,11 @@ export type WatchOptions = Drawn<OptionsOf<TxnClient["watch"]>>;
 const GRACE_MS = 8000;
 /** A watch waits for its next position, and then finishes the requests that it has begun. */
 const EVENT_STAGES = 2;
-/** Before the first event, it also asks for a timestamp and for the safe point. */
+/** Before the first event, a watch also asks for a timestamp and for the safe point. */
 const FIRST_STAGES = EVENT_STAGES + 2;
-/** Before a snapshot, it also asks for the feature level and for a first page. */
+/** Before a snapshot, a watch also asks for the feature level and for a first page. */
 const SNAPSHOT_STAGES = FIRST_STAGES + 2;
-/** It pauses after requests that have timed out. */
+/** A watch pauses after requests that have timed out. */
 const PAUSE_MS = 200;
 
 /**

@@ -239,7 +239,7 @@ export function asynchronous<Params>(
     asyncClient(context.world, context.node, context.name, (...given) => live(context, ...given));
 }
 
-/** It is done when `live` has returned. `doing` is its first step. */
+/** An audit that is done when `live` has returned. `doing` names its first step. */
 export function asyncAudit(
   { world, node, name }: Pick<ClientContext, "world" | "node" | "name">,
   doing: string,

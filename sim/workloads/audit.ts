@@ -35,7 +35,9 @@ export function auditOf(world: World, node: number, random: Random): Audit {
   let page = MAX_PAGE;
   let tooSlow: string | undefined;
 
-  /** It writes to every region, reads everything, and at last sees how fast writes are. */
+  /**
+   * The audit writes to every region, reads everything, and finally measures how fast writes are.
+   */
   function* live(): Script {
     for (const [words, attempt] of [
       ["probes", probe],

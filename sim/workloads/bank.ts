@@ -60,7 +60,7 @@ const bankOf = perRun((world) => {
   return { mix: mixOf(random), boundMs: boundOf(random), history: historyBelow(world, "bank/") };
 });
 
-/** It has transactions, so the scenario must have no raw clients on shared keys. */
+/** The bank uses transactions, so the scenario must have no raw clients on shared keys. */
 export const BANK: WorkloadDefinition<Counts<"bank">> = {
   count: ({ bank = 0 }) => bank,
   client: bankClient,

@@ -23,7 +23,7 @@ import { failureOf, type Library, libraryOf, PATIENCE, TIMEOUT } from "./library
 import { seededDraws } from "../base/decisions/decisions.ts";
 
 const LOCKED_BATCHES = checkName("locked batches");
-/** This is enough for lookups in batches and for shared leader searches. */
+/** Enough calls at once to cause lookups in batches and shared leader searches. */
 const CALLS = 24;
 const CALLS_PER_DEADLINE = 16;
 const LOCKED_KEYS = 6;

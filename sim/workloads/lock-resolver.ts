@@ -60,7 +60,7 @@ async function commitOf(
   const query = { primaryKey: primaryLock, lockTs: lockVersion, currentTs, verifyIsPrimary: true };
   const response = await send(cluster, primaryLock, "KvCheckTxnStatus", query, backoff);
   const { error, commitVersion, lockTtl, action } = response;
-  // Its first lock may still be on its way.
+  // The transaction's first lock may still be on its way.
   if (error !== undefined) return undefined;
   if (commitVersion > 0n) return commitVersion;
   const isOver = action === Action.NoAction || action === Action.TTLExpireRollback;

@@ -47,7 +47,7 @@ const OPTIONS = optionsOf<RawClient["coprocessor"]>({
   signal: CALL.signal,
 });
 
-/** Its argument is a kind of operation and keys, separated by spaces. */
+/** The plugin's argument is a kind of operation and then keys, separated by spaces. */
 const COUNTERS_PLUGIN: LoadedPlugin = { version: "1.0.0", satisfies: () => true, run };
 
 async function run({ ranges, data, storage }: PluginCall): Promise<string> {
@@ -78,7 +78,7 @@ export const PLUGINS: WorkloadDefinition<Counts<"pluginUsers">> = {
   features: {
     plugins: {
       enable: { pluginUsers: 1 },
-      // Its client splits at raw keys. Transactional clients cannot decode raw boundaries.
+      // The plugin's client splits at raw keys, and transactional clients cannot decode those.
       knobs: { rawBorders: false },
       happened: /^plugin: (increment|put and list)$/,
     },

@@ -29,7 +29,7 @@ const CALLS_PER_RANGE = 30;
 /** With extreme arguments there are at most three clients, each with all keys of one of these. */
 const FAMILIES = ["default", "lock", "write"] as const;
 
-/** They need a cluster without transactions. */
+/** Raw calls of this workload need a cluster without transactions. */
 export const RAW_CALLS: WorkloadDefinition<Counts<"rawCallers"> & ExtremeParams> = {
   count: ({ rawCallers = 0 }) => rawCallers,
   client: (context) => rawClient(context, true, context.workload.hasExtremes),

@@ -17,7 +17,9 @@ import { attempt, commit, expect } from "./calls.ts";
 import type { Counts, WorkloadDefinition } from "./definition.ts";
 import { libraryOf, mixOf, modeOf, PATIENCE, withCalls } from "./library.ts";
 
-/** They sort before the bank's keys and the children behind them, so splits separate the two. */
+/**
+ * The parents sort before the bank's keys and the children after them, so splits separate the two.
+ */
 const PARENTS: readonly string[] = ["0/parent/a", "0/parent/b", "0/parent/c"];
 
 const isParent = (key: string): boolean => PARENTS.some((parent) => key.endsWith(parent));

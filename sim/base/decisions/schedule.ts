@@ -67,7 +67,7 @@ export interface PlannedOperation {
 
 /** How long the copies of a message are on the way, and whether the link's order counts. */
 export interface PlannedDelivery {
-  /** Its lane (`net/FROM>TO/TYPE`) and its number in it. */
+  /** The message's lane (`net/FROM>TO/TYPE`), and its number in that lane. */
   readonly lane: string;
   readonly number: number;
   readonly held: boolean;

@@ -26,7 +26,7 @@ import { archiveOf, missingChange, NEVER, type StoredChange } from "../version-a
 const CHECK = "replica bounds";
 /** The versions that a run may compare: at its start, and in addition for each of its events. */
 const [BUDGET, BUDGET_PER_EVENT] = [5000, 0.25];
-/** These remove versions at a client's word, without a Raft entry. */
+/** Methods that remove versions at a client's request, without a Raft entry. */
 const REMOVALS: readonly string[] = ["UnsafeDestroyRange", "KvGC"];
 
 const stateOf = perRun(() => ({ compared: 0, hasRemovals: false }));

@@ -167,7 +167,7 @@ export class CauseLog {
   }
 }
 
-/** It records from its first use on. */
+/** The log records only from its first use in a run. */
 export const causeLog: PerRun<CauseLog> = perRun((world) => new CauseLog(world));
 
 const tsAt = (ms: number): bigint => BigInt(Math.floor(ms)) << 18n;

@@ -27,7 +27,7 @@ class Knowledge {
   /** As stores have reported them. A repeated commit is acknowledged with any timestamp. */
   readonly commitTimestamps = new Set<bigint>();
   isRolledBack = false;
-  /** It cannot commit at or below this. */
+  /** The transaction cannot commit at or below this timestamp. */
   pushedTo = 0n;
 
   hasCommitted(matches: (commitTs: bigint) => boolean): boolean {

@@ -54,7 +54,7 @@ export const isQuietSince = (world: World, sinceUs: number): boolean =>
   world.network.profile.ordered &&
   world.network.profile.loss === 0;
 
-/** It only listens, and does not change a trace. */
+/** The returned ports only observe the client, and do not change the trace. */
 export function withEndChecks(world: World, ports: Ports): Ports {
   const { transport, log, closed } = ports;
   /** A rollback is not logged, but shows in the release of the transaction's first lock. */

@@ -32,7 +32,9 @@ interface Transaction {
   /** A method, a space and a key. */
   readonly acknowledged: Set<string>;
   repeated?: string;
-  /** Its client has asked for its status, and so may remove its locks while it runs. */
+  /**
+   * The client has asked for the transaction's status, and so may remove its locks while it runs.
+   */
   isResolved?: true;
   /** The for-update ts of a refused step of `lockKeys`, whose release does not end it. */
   refusedTs?: bigint;
@@ -40,7 +42,9 @@ interface Transaction {
   readonly asked: Map<bigint, boolean>;
   excuse?: string;
   endedUs?: number;
-  /** Its own is one of those that its client had at its end. */
+  /**
+   * The client's clean-ups that were running when the transaction ended. One of them is its own.
+   */
   readonly cleanUps: CleanUp[];
 }
 
@@ -70,7 +74,7 @@ const endedOf = perRun((world) => {
   return ended;
 });
 
-/** It only listens, and does not change a trace. */
+/** The returned ports only observe the client, and do not change the trace. */
 export function withReleaseChecks(world: World, ports: Ports): Ports {
   const transactions = new Map<bigint, Transaction>();
   const running = new Set<CleanUp>();

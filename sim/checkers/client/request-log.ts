@@ -37,7 +37,7 @@ export class RequestLog {
     this.#world = world;
   }
 
-  /** It only listens, and does not change a trace. */
+  /** The returned ports only record the requests, and do not change the trace. */
   observe(ports: Ports): Ports {
     const transport: Ports["transport"] = {
       ...ports.transport,

@@ -21,7 +21,7 @@ function boundOf({ method, request }: PdCall): readonly [string, number] | undef
   return isRegion ? ["regions", MAX_REGION_LOOKUPS] : undefined;
 }
 
-/** It only listens, and does not change a trace. Each client library needs its own. */
+/** The returned ports only observe, and do not change the trace. Each client needs its own. */
 export function withLookupChecks(world: World, name: string, ports: Ports): Ports {
   const inFlight = new Map<string, Set<PdCall>>();
   const pd: Ports["transport"]["pd"] = (endpoint, call, options) => {

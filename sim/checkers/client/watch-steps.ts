@@ -54,7 +54,7 @@ export class WatchSteps {
     else fail(`advances to ${position}, which no store has resolved for "${escaped(key)}"`);
   }
 
-  /** This is also called when a watch resumes. */
+  /** Called when a watch starts, and again whenever it resumes. */
   onStart(watch: Delivery): void {
     this.#holds.delete(watch);
   }

@@ -50,7 +50,7 @@ export type Observation =
       readonly type: "read";
       readonly query: Query;
       readonly answer: Answer;
-      /** Those that its transaction had called before. */
+      /** The writes that the transaction had made before the read. */
       readonly writes: Writes;
     }
   | { readonly type: "commit"; readonly writes: Writes }

@@ -14,7 +14,7 @@ export interface Parcel {
   readonly stamp: string;
   readonly code?: string | undefined;
   readonly depot: string;
-  /** These two may have repeats. */
+  /** `tags` and `aliases` may have repeated elements. */
   readonly tags: readonly string[];
   readonly aliases: readonly string[];
   readonly rank: number;
@@ -44,7 +44,7 @@ export interface Release {
   /** The version that it stores. It is lower with `writeAs`. */
   readonly writes: 1 | 2;
   readonly indexes: readonly IndexName[];
-  /** Those of `indexes` that it declares as staged. */
+  /** The indexes among `indexes` that the release declares as staged. */
   readonly staged?: readonly IndexName[];
 }
 

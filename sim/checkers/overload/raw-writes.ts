@@ -21,7 +21,7 @@ const WRITE_ORDER = checkName("write order");
 
 interface Put {
   readonly key: Key;
-  /** Its attempts, except those that a store has refused as overloaded. */
+  /** The attempts of the put, except those that a store has refused as overloaded. */
   attempts: number;
   /** The position of its latest start among all starts; 0 before the first. */
   startedAt: number;

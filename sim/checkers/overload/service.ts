@@ -13,7 +13,7 @@ export const ARRIVAL_ORDER: CheckName = checkName("order of arrival");
 const MIN_SHARE = 0.6;
 /** A call that shares the store with later ones takes longer than in order of arrival. */
 const DEADLINE_RATIO = 2.5;
-/** It may also wait for a turn that has begun. */
+/** A call may also have to wait for a turn that has already begun. */
 const SLACK_MS = 80;
 
 export interface CallResult {
@@ -64,7 +64,7 @@ export class ServiceChecker {
     const share = (served.length * 1000) / (toMs - fromMs) / capacity;
     const percent = Math.round(100 * share);
     this.#expect(share >= MIN_SHARE, `successes in a spike are ${percent} % of the capacity`);
-    // Its share is a few calls a second, so it is judged over a longer time.
+    // Low priority gets only a few calls a second, so it is judged over a longer time.
     const progresses = results.some(
       ({ isLowPriority, error, endMs }) =>
         isLowPriority && error === undefined && endMs >= toMs / 4 && endMs < toMs,

@@ -144,7 +144,7 @@ function stepDownProblem({ step, region, before, after }: PeerStep): Problem {
   const { id, electionMs } = before.config;
   const { configuration } = after.history.at(-1)!;
   if (after.restoring !== undefined || before.history !== after.history) return undefined;
-  // It has failed its proposals, and must not serve in their term again.
+  // A leader that has lost data has failed its proposals, and must not serve in their term again.
   if (before.dataLost && (!after.dataLost || after.applied > before.applied)) return undefined;
   // One step can both begin and end that quarantine.
   const hasRecovered = step.effects.some(

@@ -13,7 +13,7 @@ import { isSynced } from "../../../engine/store/timestamps/max-ts.ts";
 import type { OpenRequest } from "../published-state.ts";
 import { replicaIn, type StoreStep, verify, unjudged, CHANGED } from "../published-step.ts";
 
-/** These are also rejected by the target of a merge, and after a change of members. */
+/** Methods that are also rejected by the target of a merge, and after a change of members. */
 const EPOCH_CHANGES: ReadonlySet<TikvCall["method"]> = new Set([
   "SplitRegion",
   "KvPrepareFlashbackToVersion",

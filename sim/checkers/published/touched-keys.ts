@@ -18,7 +18,7 @@ import { type StoreStep, verify } from "../published-step.ts";
 /** One request in so many is judged. */
 const SAMPLE = 3;
 const RAW_WRITES = /^Raw.*(Put|Delete|Swap)/;
-/** They finish the transactions of others, which readers must be able to do. */
+/** Methods that finish the transactions of others, which readers must be able to do. */
 const RESOLVES = /^(KvCheck|KvCleanup|KvResolveLock|KVPessimisticRollback)/;
 
 interface Keys {

@@ -73,7 +73,8 @@ export function* overdueOnStore(step: StoreStep, graceOf: Grace = graceBound): O
   for (const replica of idMap.values(replicas.byId)) {
     const { id } = replica.region;
     if (isDetached(replica)) continue;
-    // Its timers wait for its turn. The liveness checks require that the turn comes.
+    // The timers of a replica that is queued for an election wait for its turn. The liveness checks
+    // require that the turn comes.
     if (idMap.get(replicas.activity.queued, id)?.reason === "election") continue;
     const isAwake = !idMap.has(replicas.activity.hibernating, id);
     for (const item of overdueInReplica(step, replica, isAwake, graceOf))

@@ -113,7 +113,7 @@ export class JobLog {
 
   #onDone(ticket: Ticket, { tables }: JobResult, nowMs: number): void {
     if (this.#end(ticket, nowMs)?.type !== "compaction") return;
-    // It may have kept some of its inputs as they are.
+    // The compaction may have kept some of its input tables as they are.
     for (const { number } of tables) this.#compactions.delete(number);
   }
 

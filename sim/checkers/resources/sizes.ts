@@ -14,7 +14,7 @@ export function checkLogRetention(step: StoreStep, before: Replica, after: Repli
   const { flushed, raft, region } = after;
   if (flushed <= before.flushed || (before.raft.restoring ?? raft.restoring) !== undefined) return;
   if ((before.damaged ?? after.damaged) !== undefined) {
-    // Its log is all that it can still give to a peer that lags.
+    // The log is all that a quarantined replica can still give to a peer that lags.
     const mustKeep = before.damaged === after.damaged && !isDetached(after);
     const isCut = mustKeep && raft.log.base > before.raft.log.base;
     return verify(step, "tables", isCut ? "truncates its log in quarantine" : undefined, region.id);

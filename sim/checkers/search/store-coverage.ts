@@ -78,7 +78,7 @@ export function coverReplica(world: World, before: Replica, replica: Replica): v
   if (before.incoming !== undefined && before.incoming !== replica.incoming) {
     const { incoming } = before;
     const goesOn = replica.incoming?.attempt === incoming.attempt || incoming.complete;
-    // Its last piece may complete it and be taken in one step.
+    // One step may both receive the snapshot's last piece and install the snapshot.
     const isTaken = replica.raft.restoring !== undefined || replica.applied >= incoming.index;
     if (!goesOn && !isTaken) reached(world, "snapshot abandoned");
   }

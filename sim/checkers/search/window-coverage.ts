@@ -11,7 +11,7 @@ import type { World } from "../../kernel/world.ts";
 /** By method, in the order of `WINDOWS`. */
 export type WindowCounts = Readonly<Record<string, readonly number[]>>;
 
-/** They ignore the region of their context. */
+/** Methods that address the whole store, and ignore the region in their context. */
 const STORE_METHODS: readonly string[] = ["BroadcastTxnStatus", "GetHealthFeedback"];
 
 const RESOLVING: readonly string[] = ["KvCheckTxnStatus", "KvResolveLock"];

@@ -19,7 +19,7 @@ const RATES = [20_000, 200_000];
 
 type Refusal = (region: Region, store: number) => errors.RegionError;
 
-/** Those after which a job continues have the most weight. */
+/** The refusals after which a job continues have the most weight. */
 const REFUSALS: readonly (readonly [weight: number, Refusal])[] = [
   [6, () => errors.serverIsBusy(CAUSE, 10)],
   [3, ({ id }) => errors.readIndexNotReady(id, CAUSE)],

@@ -35,7 +35,7 @@ export interface Source {
   /** How the schedule failed when it was made, where it comes from a file. */
   readonly recorded?: Failure;
   readonly ignoredChecks?: readonly CheckName[];
-  /** This is called after a replay, with the decisions that were made. */
+  /** Called after a replay, with the decisions that were made. */
   readonly onReplayed?: (log: DecisionLog, result: RunResult) => void;
 }
 

@@ -8,7 +8,7 @@ export const CONSOLE_NAME = "console";
 export type Mode = "raw" | "transactional";
 
 export type UserAction =
-  /** It stays down until somebody starts it. `power`: what was not synced may be lost. */
+  /** The server stays down until it is started. With `power`, what was not synced may be lost. */
   | { readonly type: "crash"; readonly machine: string; readonly power: boolean }
   | { readonly type: "start"; readonly machine: string }
   | { readonly type: "pause"; readonly machine: string }
@@ -19,7 +19,7 @@ export type UserAction =
   | { readonly type: "clock_drift"; readonly machine: string; readonly millionths: number }
   | { readonly type: "clock_step"; readonly machine: string; readonly us: number }
   | { readonly type: "clock_freeze"; readonly machine: string }
-  /** It runs on from where it stood. */
+  /** The clock runs on from where it stood. */
   | { readonly type: "clock_thaw"; readonly machine: string }
   /** 1 is its usual speed. */
   | { readonly type: "slow_disk"; readonly machine: string; readonly times: number }

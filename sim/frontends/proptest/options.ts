@@ -129,7 +129,7 @@ function problemOfFaults(faults: SimulationOptions["faults"]): string | undefine
   return `there is no fault ${unknown}; there are ${names.join(", ")}`;
 }
 
-/** It may have been copied by hand; files of schedules are judged in the same way. */
+/** A given schedule may have been copied by hand, so it is validated as a schedule file is. */
 function problemOfGiven(schedule: Schedule): string | undefined {
   const problem = problemOfSchedule(schedule);
   return problem && `schedule is invalid: ${problem}`;

@@ -26,7 +26,10 @@ const PERIODS = {
   spaceCheckMs: 10_000,
 } as const;
 
-/** These try the engine on inputs that the run does not have, so they say nothing about it. */
+/**
+ * Checkers that try the engine on inputs that the run does not have, and so say nothing about the
+ * run.
+ */
 const FUZZERS = new Set([watchMessageVariants, watchStepVariants]);
 
 /** No client but the user's own. */

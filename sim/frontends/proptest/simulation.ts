@@ -89,7 +89,7 @@ export type End<T> =
   | { readonly type: "returned"; readonly value: T }
   | { readonly type: "threw"; readonly error: unknown }
   | { readonly type: "late" }
-  /** It waits, but for nothing that the simulation has. */
+  /** The code waits, but not for anything in the simulation. */
   | { readonly type: "idle"; readonly why: string }
   /** The engine has violated a check meanwhile, or the code has used a real resource. */
   | { readonly type: "broken off" };

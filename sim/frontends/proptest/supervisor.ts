@@ -25,7 +25,7 @@ export interface RunningProcess<T> extends Promise<T> {
 /** Mutable: a process from one start until its crash. */
 export interface Life {
   hasCrashed: boolean;
-  /** Its body has ended without a crash, so it can have none any more. */
+  /** The body of the process has ended without a crash, so the process can no longer crash. */
   hasFinished: boolean;
   readonly atCrash: (() => void)[];
   /** The process ends itself. Its code stops as in a crash. With an error, it may be restarted. */

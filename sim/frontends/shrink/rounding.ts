@@ -32,7 +32,7 @@ export function roundings(schedule: Schedule, at: number): readonly Schedule[] |
   return undefined;
 }
 
-/** These numbers at each grain that makes some of them rounder, the roundest first. */
+/** Rounds `all` to each grain that changes some of the numbers, the coarsest grain first. */
 const rounded = (all: readonly number[]): readonly number[][] =>
   GRAINS.filter(
     (grain) => all.some((us) => us % grain !== 0) && all.every((us) => us >= grain / 2),

@@ -28,7 +28,10 @@ export interface Call extends Spec {
   start?: { readonly ticket: number; readonly atMs: number; readonly request: unknown };
   error?: kv.GetResponse["regionError"];
   isServed?: boolean;
-  /** It had to show that its caller still waits. Only a first attempt outside an overload may. */
+  /**
+   * Set if the call had to show that its caller still waits. Only a first attempt outside an
+   * overload may have to.
+   */
   probe?: "due" | "needless";
 }
 

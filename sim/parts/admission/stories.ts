@@ -15,7 +15,7 @@ export interface Setting {
   /** The same with a longer one, which the store does not shorten by an assumed deadline. */
   readonly lasting: (ms: number) => Spec;
   readonly expect: (holds: boolean, problem: string) => void;
-  /** These calls must have been served when the story has ended. */
+  /** Requires that `calls` have been served when the story ends. */
   readonly mustServe: (calls: readonly Call[], when: string) => void;
 }
 

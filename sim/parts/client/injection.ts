@@ -24,7 +24,7 @@ export interface InjectedError {
   readonly name: string;
   readonly methods: RegExp;
   answer(call: TikvCall | PdCall, send: () => Promise<unknown>, caller: Caller): unknown;
-  /** It also answers all later calls of the method. */
+  /** The error also answers all later calls of the method. */
   readonly lasts?: boolean;
   /** What the operation may fail with. */
   readonly reasons?: readonly string[];
@@ -38,9 +38,9 @@ type Plan = readonly (Place & InjectedError)[];
 type Send = (address: string, call: TikvCall | PdCall, options: CallOptions) => Promise<unknown>;
 
 const [RUNS, MOST_ERRORS] = [16, 3];
-/** These may follow the end of an operation, and may fail without failing it. */
+/** Calls that may follow the end of an operation, and may fail without failing it. */
 const CLEAN_UP = /Commit|Rollback|Resolve|HeartBeat|CheckTxn|GCBarrier|Scatter|GCState|Members/;
-/** Clean-up needs these too. */
+/** Lookups of routes, which clean-up needs too. */
 const ROUTING = /^Get(Region|Store)$/;
 /**
  * After `expired`, these operations continue in smaller transactions, which read by other calls.

@@ -52,9 +52,9 @@ export interface Context {
 }
 
 export interface Phase {
-  /** Without that phase before it, this one is left out. */
+  /** The phase is left out unless this other one has run before it. */
   readonly needs?: PhaseName;
-  /** It writes nothing, so no background work is awaited. */
+  /** The phase writes nothing, so no background work is awaited. */
   readonly isReadOnly?: true;
   readonly run: (context: Context) => Promise<unknown>;
 }
@@ -203,7 +203,7 @@ async function get(site: CostCluster, row: number, prefix: string = ""): Promise
   site.expect(isValueOf("sorted", row, value), `row ${row} has its value`);
 }
 
-/** Their blocks take about a third of the cache. */
+/** The blocks of the hot rows take about a third of the cache. */
 function hotGets({ site, rows }: Context): Promise<void> {
   const { gets, hotRows } = COUNTS;
   return repeat(gets, 1, (i) => get(site, spread(i % hotRows, hotRows, rows)));

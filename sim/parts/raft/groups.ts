@@ -62,7 +62,7 @@ export function raftGroups(world: World): PartRun {
       probeReads(stores, node, registers);
     }
     if (below(random, 24) === 0) probeIsolation(stores, leader);
-    // These probes are expensive, so they prefer groups whose terms have drifted apart.
+    // The probes below are expensive, so they prefer groups whose terms have drifted apart.
     const terms = stores.nodes.flatMap((node) => register.replicaOn(node)?.raft.term ?? []);
     const spread = Math.max(...terms, 0) - Math.min(...terms);
     const draw = below(random, spread > 1 ? 16 : spread === 1 ? 48 : 256);

@@ -75,7 +75,10 @@ async function repeatedRangeDeletion(story: Story): Promise<void> {
   story.expect("the keys after a range deletion", await liveKeys(story, txn), "");
 }
 
-/** Its client has died. A secondary has fallen back to two phases, so it has not committed. */
+/**
+ * The client of an asynchronous commit has died. One secondary has fallen back to two phases, so
+ * the transaction has not committed.
+ */
 async function abandonedFallback(story: Story): Promise<void> {
   const keys = keysOf(story, 3);
   const [primaryLock, startVersion] = [keys[0]!, await story.timestamp()];

@@ -16,7 +16,7 @@ const PREFIXES = ["", "", "a", "ab", "a\xff", "b", "\xff"];
 export interface Need {
   readonly right: "read" | "write" | "resolve" | "admin";
   readonly isRaw: boolean;
-  /** These keys come from `keysOf`. If there are none, any key will do. */
+  /** The keys, from `keysOf`, on which the right is needed. If there are none, any key will do. */
   readonly keys: readonly Key[];
 }
 

@@ -26,7 +26,7 @@ import { Grants, keysOf, NAMES, type Need } from "./grants.ts";
 import { Link } from "./link.ts";
 
 const CHECK = checkName("request path");
-/** These release locks or keep them alive, so they must not wait behind other requests. */
+/** Methods that release locks or keep them alive, and so must not wait behind other requests. */
 const URGENT = /Commit|Rollback|Resolve|HeartBeat|Check(Txn|Sec)/;
 const UNDETERMINED = RegionError.make({ undeterminedResult: { message: "undetermined" } });
 

@@ -10,7 +10,7 @@ import { archiveOf, isSame, NEVER, valueAt } from "../../checkers/version-archiv
 import { perRun, type PerRun } from "../../kernel/run-state.ts";
 import type { Client, Script } from "./clients.ts";
 
-/** Its timestamp is also the id of its mark. */
+/** A backup's timestamp is also the id of its mark. */
 interface Backup {
   readonly ts: bigint;
   readonly values: ReadonlyMap<string, Uint8Array | undefined>;

@@ -28,7 +28,7 @@ import type { Hold } from "./cluster.ts";
 export function threeVoters(run: Run): readonly [Node, Node, Node] | undefined {
   const { cluster, range, random } = run;
   if (cluster.nodes.length < 3) return undefined;
-  // These states take many steps, which the holds of an earlier state would mostly prevent.
+  // Reaching a bare quorum takes many steps, which an earlier state's holds would mostly prevent.
   endFaults(cluster);
   const lacksRange = (node: Node): number => Number(range.replicaOn(node) === undefined);
   const nodes = shuffled(random, cluster.nodes)

@@ -51,7 +51,7 @@ export class Cluster extends Stores {
   holds: Hold[] = [];
   /** One earlier message of each kind and receiver, which a fault may deliver again. */
   readonly oldMessages: Map<string, Pending> = new Map();
-  /** These run when the time next advances. */
+  /** Callbacks that run when the time next advances. */
   sleepers: (() => void)[] = [];
   /** Slow disks make the stores read asynchronously. */
   hasSlowReads = false;

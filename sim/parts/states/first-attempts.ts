@@ -22,9 +22,9 @@ import { CLIENT_WEIGHTS, type ClientKind, minVotersOf, type Run, startClient } f
 
 type Order = NonNullable<ReturnType<Operator>>;
 
-/** This is less than the five election timeouts after which a removed peer would ask PD. */
+/** A job gets less than the five election timeouts after which a removed peer would ask PD. */
 const JOB_US = 2_800_000;
-/** These clients close or change a whole region, or make the store throttle its writes. */
+/** Clients that close or change a whole region, or make the store throttle its writes. */
 const RIVALS: readonly ClientKind[] = ["flashback", "split", "large write"];
 
 /** The cluster must have recovered. Returns a description of the order. */

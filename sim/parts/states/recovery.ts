@@ -10,7 +10,7 @@ import { runningClients } from "./clients.ts";
 import type { Cluster } from "./cluster.ts";
 
 export const RECOVERY_US = 120_000_000;
-/** These items of the inventory are periodic work, or are kept until a long timeout. */
+/** Items of the inventory that are periodic work, or are kept until a long timeout. */
 const LASTING = /^(PD call|safe ts|region \d+ awake|staged|incoming tables|edges)/;
 
 export function endFaults(cluster: Cluster): void {

@@ -49,7 +49,9 @@ const START_US = 30_000_000;
 /** Stores remember a restart, a request for a snapshot and a full disk for up to two seconds. */
 const QUIET_US = 2_200_000;
 
-/** These try variants of the first input of each kind, which costs as much as several runs. */
+/**
+ * Checkers that try variants of the first input of each kind, which costs as much as several runs.
+ */
 const VARIANTS = [watchMessageVariants, watchStepVariants];
 export const STATE_CHECKERS: typeof CHECKERS = CHECKERS.filter((one) => !VARIANTS.includes(one));
 

@@ -24,7 +24,7 @@ interface Txn {
   readonly batches: readonly Batch[];
   readonly startVersion: bigint;
   readonly primaryLock: Key;
-  /** It is 0 in an optimistic transaction. */
+  /** Zero in an optimistic transaction. */
   readonly forUpdateTs: bigint;
 }
 

@@ -23,7 +23,7 @@ import type { Region } from "./model.ts";
 
 interface Replica {
   readonly region: Region;
-  /** This is also the last index of its log. */
+  /** The applied index, which is also the last index of the replica's log. */
   applied: number;
   truncated: number;
   flushed: number;
@@ -31,7 +31,7 @@ interface Replica {
   durable: number;
   unsynced: (readonly [ticket: number, index: number])[];
   isDestroyed: boolean;
-  /** Its applied index when it was last destroyed. A snapshot must be newer. */
+  /** The applied index when the replica was last destroyed. A snapshot must be newer. */
   floor: number;
 }
 

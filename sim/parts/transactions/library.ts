@@ -27,11 +27,11 @@ export interface Run {
   readonly writes: Map<Key, string | undefined>;
   /** Keys that no other transaction may change between its start and its commit. */
   readonly unchanged: Set<Key>;
-  /** Its pessimistic locks. Under one, a key that was and is absent counts as unchanged. */
+  /** The keys with a pessimistic lock. Such a key counts as unchanged if it was and is absent. */
   readonly locked: Set<Key>;
-  /** What it has relied on: the value that its commit must follow. */
+  /** The values that the transaction has relied on, and that its commit must therefore follow. */
   readonly replaced: Map<Key, string | undefined>;
-  /** Issued before its commit began. */
+  /** A timestamp that was issued before the commit began. */
   floorTs: bigint;
   outcome: bigint | "failed" | "undetermined";
 }

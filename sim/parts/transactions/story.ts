@@ -31,7 +31,7 @@ export class Story extends TxnRound {
   readonly cluster: SteppedCluster;
   readonly table: number = 100 + Number(this.id);
   override readonly prefix: Key = rowKey(this.table, "");
-  /** Its keys and values are rows, which the coprocessor can read. */
+  /** Whether the story's keys and values are rows, which the coprocessor can read. */
   readonly hasRows: boolean = this.oneIn(2);
   emphasis: string = ["", "serializable", "overload"][this.table % 3]!;
   faults = 0;

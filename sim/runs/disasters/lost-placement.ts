@@ -122,7 +122,7 @@ export function forgetPlacementGroup(world: World): void {
   groupChecker(world).groups.delete(0);
   publishedOf(world).groups.delete(0);
   forgetPlacementCopies(world);
-  // Its terms are used again.
+  // The new PD group uses the terms of the lost one again.
   storeLimitDebts(world).clear();
   const { events } = world.queue;
   for (const [i, event] of events.entries()) {

@@ -114,7 +114,9 @@ function* restoreStore(world: World, random: Random): Script {
   world.checks.ignored = ignored;
 }
 
-/** They assume that a leader's match index never falls, and rest while the old copy runs. */
+/**
+ * Checks that assume that a leader's match index never falls. They are off while the old copy runs.
+ */
 const PROGRESS_CHECKS = ["Raft progress", "redundant work", "stalled work"] as const;
 
 /** What a volume snapshot holds. */

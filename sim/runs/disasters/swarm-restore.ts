@@ -21,7 +21,7 @@ const CHANCE = 400_000;
 /** The rate of ids up to which `docs/operate/recovery.md` promises that none is repeated. */
 const PROMISED_IDS_PER_MS = 10;
 
-/** They set clocks back, or destroy data on the assumption that other members have it. */
+/** Faults that set clocks back, or destroy data on the assumption that other members have it. */
 const EXCLUDED: ReadonlySet<Fault["type"]> = new Set([
   "clock_step",
   "clock_freeze",

@@ -33,7 +33,7 @@ const NO_OPERATORS = {
 
 export async function testLargeRestart(world: World): Promise<void> {
   narrateNow(world, "phase", `recovery test: a split into ${REGIONS} regions`);
-  // These keys sort after all keys of the workloads.
+  // The split keys sort after all keys of the workloads.
   const keys = Array.from({ length: REGIONS }, (_, i) => `~${100 + i}` as Key);
   const wanted = placedReplicas(world).size + REGIONS;
   for (const store of world.stores) {

@@ -40,7 +40,7 @@ interface Request {
 }
 
 export async function testOperator(world: World, random: Random): Promise<void> {
-  // Its writes are raw, and it has no certificate.
+  // The test writes raw keys, and has no certificate.
   const mayWrite =
     world.authorize === undefined && !world.stores.some(({ config }) => config.region.raw.apiV2);
   if (!precondition(world, "operator", "anybody may write raw keys", mayWrite)) return;
@@ -70,7 +70,7 @@ export async function testOperator(world: World, random: Random): Promise<void> 
   }
 }
 
-/** They last until the end of the run. */
+/** The injected faults last until the end of the run. */
 function injectFaults(world: World, random: Random, tell: (text: string) => void): void {
   for (const machines of [world.stores, world.members] as (readonly Machine[])[]) {
     for (let n = machines.length < 2 ? 0 : between(random, 0, machines.length - 2); n > 0; n--) {

@@ -28,7 +28,7 @@ export type ReadText =
 
 export type FieldRule = readonly [field: string, check: Check, problem: string];
 
-/** These fields of a schedule have their own statements. `option` sets any other. */
+/** The fields of a schedule that have their own statements. `option` sets any other. */
 const WITH_STATEMENTS = ["drawn", "settings", "strikes", "operations", "fates", "safetyUs"];
 const HEADER_LINE = `"${HEADER} ${TEXT_VERSION}"`;
 

@@ -40,7 +40,7 @@ const isLatency: Check = (value) =>
   isRecord(value) && LATENCIES.get(value["type"])?.(value) === true;
 const isLink: Check = (value) => Array.isArray(value) && value.length === 2 && value.every(isText);
 
-/** These fields have the same structure in every fault that has them. */
+/** Fields that have the same structure in every fault that has them. */
 const STRUCTURED_FIELDS: ReadonlyMap<string, Rule> = new Map([
   ["links", [listOf(isLink), 'a list of links, such as [["store 1","pd 1"]]']],
   ["delay", [isLatency, 'a distribution, such as {"type":"uniform","lowUs":1,"highUs":900}']],

@@ -9,7 +9,7 @@ export interface Arrival {
   readonly from: number;
   readonly to: number;
   readonly sentUs: number;
-  /** This is never before `sentUs`. */
+  /** Never before `sentUs`. */
   readonly arrivedUs: number;
 }
 

@@ -167,8 +167,8 @@ export interface TimelineViolation {
   /** The client operations that contradict each other. */
   readonly operations: readonly TimelineOperation[];
   /**
-   * Its causal past: for each node the latest moment that can have influenced the violation, -1
-   * where nothing of it can have.
+   * The violation's causal past: for each node, the latest moment that can have influenced it, or
+   * -1 if none can have.
    */
   readonly cutUs: readonly number[];
 }

@@ -13,10 +13,12 @@ import type { Digest } from "../../../backup/core/ports.ts";
 import { DataFileCursor, hasValidDigest } from "../../../engine/storage/backup-file/reader.ts";
 import { crcDigest, Volume } from "./directory.ts";
 
-/** No backup of a run has it. */
+/** A mark that no backup of a run has. */
 const FOREIGN_MARK = 1n << 63n;
 
-/** It has the cluster, range and timestamp of `own`, but only one key, with an invented value. */
+/**
+ * A base with the cluster, range and timestamp of `own`, but only one key, with an invented value.
+ */
 export function foreignBase(volume: Volume, path: string, [own]: Chain): Chain {
   const writer = new DataFileWriter(true);
   writer.add({ key: own.start, value: keyToBytes(own.start), expiresAt: 0 });

@@ -27,7 +27,7 @@ const PADDING_BYTES = 9;
 export interface Restore {
   /** The directory of the backup. */
   readonly path: string;
-  /** Its length is a multiple of 8, so that it can be put before encoded keys too. */
+  /** The prefix's length is a multiple of 8, so that it can be put before encoded keys too. */
   readonly prefix: Key;
   /** As `br restore txn` does it: with encoded keys, and a call for each file. */
   readonly isTxnStyle: boolean;

@@ -127,7 +127,7 @@ export async function nest(user: User): Promise<void> {
   const { txn } = user;
   const own = new OwnCollection(user);
   const outer = layoutOf(own.name, RELEASES["no indexes"]);
-  // Its prefix has two elements.
+  // The prefix of the inner collection has two tuple elements.
   const name = `${own.name}\0\x02inner`;
   const key = recordKey(name, "a");
   await own.put(outer, "a", parcelWith("1"));

@@ -19,7 +19,7 @@ export const PYTHON: Traits = traitsOf({ "user-agent": "tonic/0.10.2" });
 /** `surrealdb-tikv-client`: it resolves locks as Python does, and scans as Rust does. */
 export const FORK: Traits = traitsOf({ "user-agent": "tonic/0.14.2" });
 export const RUST: Traits = traitsOf({ "user-agent": "tonic/0.10.2", ...GZIP });
-/** It has the headers of a later Rust client, and has corrected its scan without an end. */
+/** A client with the headers of a later Rust client, whose scan without an end is correct. */
 export const LATER_RUST: Traits = traitsOf({ "user-agent": "tonic/0.12.3", ...GZIP });
 export const JAVA: Traits = traitsOf({ "user-agent": "grpc-java-netty/1.48.0", ...GZIP });
 export const ALL_TRAITS: readonly Traits[] = [PYTHON, FORK, RUST, LATER_RUST, JAVA];

@@ -26,7 +26,7 @@ function resolverOf(story: Story, random: Random): (key: Key) => Promise<unknown
     resolver.resolve(backoffOf(cluster), await locksOn(story, key), ZERO_TIMESTAMP);
 }
 
-/** It meets a lock that names a former primary key, and then a lock of the same transaction. */
+/** The resolver meets a lock that names a former primary key, then another of that transaction. */
 async function formerPrimary(story: Story, random: Random): Promise<void> {
   const { first, last, other } = story;
   const former = `${first}/former` as Key;
@@ -39,7 +39,10 @@ async function formerPrimary(story: Story, random: Random): Promise<void> {
   await story.expectStored([first, last], true);
 }
 
-/** It resolves an expired commit of either protocol, which may lack its primary or another key. */
+/**
+ * A reader resolves an expired commit of either protocol, which may lack its primary or another
+ * key.
+ */
 async function correctReader(story: Story, random: Random): Promise<void> {
   const { first, last, other } = story;
   const useAsyncCommit = chance(random, HALF);
@@ -54,7 +57,7 @@ async function correctReader(story: Story, random: Random): Promise<void> {
   await story.expectStored([first, last, other], missing === undefined);
 }
 
-/** It decides an asynchronous commit at the greatest timestamp, as a collector of garbage does. */
+/** A client decides an asynchronous commit at the greatest timestamp, as a GC worker does. */
 async function correctCleanup(story: Story, random: Random): Promise<void> {
   const { stage, first, last, other } = story;
   const secondaries = pick(random, [[], [last], [last, other]]);

@@ -39,7 +39,7 @@ export class Scans {
   readonly #stage: Stage;
   /** Python renews a route only when another call fails on it. */
   #routes: readonly Route[] = [];
-  /** Its last call is kept in `#sent`. */
+  /** A client with Python's headers, whose last call is kept in `#sent`. */
   readonly #python: Cluster;
   #sent: { readonly address: string; readonly call: TikvCall } | undefined;
 
@@ -92,7 +92,7 @@ export class Scans {
     return this.#rustLoop(query, pick(random, [FORK, isOpen ? FORK : PYTHON]));
   }
 
-  /** It asks the regions from the lowest, also in reverse. */
+  /** The Rust client's scan, which asks the regions from the lowest up, even in reverse. */
   async #rustLoop(query: Query, traits: Traits): Promise<void> {
     const { end, limit, reverse } = query;
     const found: Key[] = [];

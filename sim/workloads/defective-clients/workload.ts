@@ -72,7 +72,7 @@ function scanning(stage: Stage): Operations {
     [1, java],
     [1, (random) => ["split", splitAt(stage.cluster, pick(random, KEYS))]],
   ];
-  /** These come first: they need keys in the last region, which the first split there ends. */
+  /** Operations that come first: they need keys in the last region, which a split there ends. */
   let opening: Operations[] | undefined;
   return (random) => {
     if (opening !== undefined) return (opening.shift() ?? pickWeighted(random, kinds))(random);

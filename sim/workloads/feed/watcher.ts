@@ -42,9 +42,9 @@ const GRANTED_RANGES: readonly KeyRange[] = [
 ];
 
 export interface WatcherKind {
-  /** Its client may read only `GRANTED_PREFIXES`. */
+  /** The watcher's client may read only `GRANTED_PREFIXES`. */
   readonly hasGrants: boolean;
-  /** It is the second of its client, and asks for no `progress` during the faults. */
+  /** The watcher is its client's second, and asks for no `progress` during the faults. */
   readonly isQuiet: boolean;
   readonly smallBufferBytes: number;
 }

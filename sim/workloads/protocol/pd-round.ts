@@ -115,7 +115,7 @@ export class PdRound extends Round {
             state?.raft.role !== "leader" || ![...serving.values()].some(isOwn),
         ),
     );
-    // It changes nothing, but follows all earlier proposals in the log.
+    // The next request changes nothing, but follows all earlier proposals in the log.
     const { attempts } = this;
     this.attempts = [];
     await this.ask("DeleteGCBarrier", { barrierId: "none" });

@@ -59,7 +59,7 @@ export class StoreRound extends Round {
     return bytesOf(`v${(this.#values += 1)}`.padEnd(this.oneOf([0, 0, 0, 0, 255, 256, 256])));
   }
 
-  /** Its bounds are mostly keys of the round. */
+  /** A random range, whose bounds are mostly keys of the round. */
   range(): Bounds {
     const bounds = [this.prefix, ...this.keys, prefixEnd(this.prefix)];
     const [startKey, endKey] = this.oneIn(3)

@@ -96,7 +96,9 @@ const ROUNDS: Readonly<Record<ProtocolWorkload, Mixture>> = {
 /** Above the number of any round of the client. */
 const AUDIT_ROUND = 90_000;
 
-/** Its client must be the only one, except for a splitter, whose node and name it shares. */
+/**
+ * The workload's client must be the only one, except for a splitter, whose node and name it shares.
+ */
 export const PROTOCOL: WorkloadDefinition<ProtocolParams> = {
   count: ({ protocol }) => Number(protocol !== undefined),
   client: protocolClient,

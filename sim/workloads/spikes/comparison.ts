@@ -34,11 +34,11 @@ interface Load {
   /** Without it, the load lasts until the others have ended. */
   readonly calls?: number;
   readonly startMs?: number;
-  /** Its callers leave within this time, and tell the store nothing. Their calls may fail. */
+  /** The callers leave within this time, and tell the store nothing. Their calls may fail. */
   readonly leavesMs?: number;
-  /** It must tell the store its deadline, because low priority may otherwise wait for longer. */
+  /** The load must tell the store its deadline, because low priority may otherwise wait longer. */
   readonly statesDeadline?: boolean;
-  /** How long it may take in all, as a multiple of its time in order of arrival. */
+  /** How long the load may take in all, as a multiple of its time in order of arrival. */
   readonly maxRatio?: number;
 }
 

@@ -10,7 +10,7 @@ import type { ClientContext } from "../definition.ts";
 const READ_TIMEOUT_MS = 30_000;
 const WRITE_TIMEOUT_MS = 20_000;
 
-/** It changes nothing until the client has an entry in `clientProtocols`. */
+/** The returned ports change nothing until the client has an entry in `clientProtocols`. */
 export function withProtocol({ world, node }: ClientContext, ports: Ports): Ports {
   const sent = new Set<string>();
   return withTikv(ports, (address, call, options) => {

@@ -4,7 +4,7 @@ import { faultLog } from "../../cluster/fault-log.ts";
 import type { World } from "../../kernel/world.ts";
 import type { Caller } from "./caller.ts";
 
-/** This is the fault `slow_cpu`, so the end of the faults also ends it. */
+/** The slowdown counts as the fault `slow_cpu`, so it ends when the faults do. */
 export function setSlowdown(world: World, times: number): void {
   const { phase, stores, timeUs } = world;
   if (phase !== "safety") return;

@@ -46,7 +46,7 @@ export async function fetchPages(
     data: query.plan,
     startTs,
     pagingSize: BigInt(query.pageRows),
-    // These end a page too, when a filter passes few of the rows.
+    // The next two limits also end a page, when a filter passes few of the rows.
     maxKeysRead: BigInt(4 * query.pageRows),
     pagingSizeBytes: BigInt(500 * query.pageRows),
   };

@@ -16,7 +16,7 @@ import { IDS, type StoredPair, TypedTable } from "./schema.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "../definition.ts";
 import { perRun } from "../../kernel/run-state.ts";
 
-/** They share one timestamp and one scan. */
+/** The queries of one read share one timestamp and one scan. */
 const QUERIES_PER_READ = 4;
 const ALL_IDS = Array.from({ length: IDS }, (_, id) => id);
 

@@ -15,7 +15,7 @@ export interface WaitEnd {
   readonly request: LockRequest;
   /** Undefined if the lock is granted. */
   readonly error?: Expected;
-  /** It was not first in its queue, so it ends after the wake-up delay. */
+  /** The request was not first in its queue, so its wait ends after the wake-up delay. */
   readonly isDelayed?: boolean;
 }
 

@@ -43,7 +43,7 @@ export type Choice = readonly [
 /** Longer than the default timeout of any call, and of any two calls. */
 const [CUT, LONG_CUT] = [[65], [125]];
 const DOWN = [0.1, 0.1, 1, 5];
-/** These outlast locks of 3 s and 20 s, and usual leases. */
+/** Most of the pauses outlast locks of 3 s or 20 s, and usual leases. */
 const PAUSE = [70, 0.5, 4, 8, 15, 15, 35, 70, 70, 130];
 const LONG_PAUSE = [130, 15, 70, 70, 130, 330];
 const HOLD = [10];

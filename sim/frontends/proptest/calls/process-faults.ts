@@ -32,7 +32,7 @@ export class ProcessFaults {
   readonly #world: World;
   readonly #client: Client;
   readonly #faults: CallFaults;
-  /** Its last reads since its last write. */
+  /** The latest reads of the process since its last write. */
   #reads: readonly Request[] = [];
   #outage: Outage | undefined;
   #pause: Wait | undefined;

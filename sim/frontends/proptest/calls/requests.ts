@@ -99,7 +99,7 @@ export function requestOf(call: TikvCall | PdCall): Request | undefined {
   const { context, key, startKey, primaryKey, keys, mutations, pairs } = fields;
   // The client reads no keys in order to find a leader.
   if (keys?.length === 0) return undefined;
-  // Its first raw write to a region is refused, and only fetches the fence.
+  // The client's first raw write to a region is refused, and only fetches the fence.
   if (context?.fence?.term === 0) return undefined;
   const items = mutations?.filter(({ op }) => op !== Op.Lock) ?? pairs;
   const single = key ?? startKey ?? primaryKey;

@@ -25,7 +25,7 @@ export async function useZones(round: TxnRound): Promise<void> {
   for (const zone of ZONES.slice(1).map((one) => Key(one))) {
     if ((await round.locate(zone)).start !== zone) await round.split(zone);
   }
-  // These also wake the regions, and wait for their leaders.
+  // The reads also wake the regions, and wait for their leaders.
   for (const key of round.keys)
     await round.send(key, "KvGet", { key, version: await round.timestamp() });
 }
@@ -132,7 +132,8 @@ export async function cleanStopRound(round: TxnRound): Promise<void> {
     WITHIN_MS,
     () => machine.state !== undefined && isJoined(machine.state),
   );
-  // It does not vote for an election timeout, and the next round needs a settled cluster.
+  // A restarted store does not vote for an election timeout, and the next round needs a settled
+  // cluster.
   await round.sleep(3 * world.knobs.electionMs);
   round.expectIfCalm("whether a drained store still leads", leads && hasSuccessor, false);
   const response = await heartbeatPlain(round, txn, key);

@@ -67,7 +67,7 @@ async function leaveLocks(round: TxnRound): Promise<void> {
     await prewritePlain(round, round.someOf(round.keys), () => round.oneOf([Op.Put, Op.Lock]));
   const txn = await round.begin(key);
   await lockPlain(round, txn, [key]);
-  // It waits for the latch, and so for a pipelined lock to be applied.
+  // The heartbeat waits for the latch, and so for a pipelined lock to be applied.
   await heartbeatPlain(round, txn, key);
 }
 
@@ -131,7 +131,7 @@ async function destroyRange(
   const start = round.connection.position();
   for (const store of stores) {
     if (beforeCall !== undefined) await beforeCall(store);
-    // It fails while the store's view of a leader or a range is out of date.
+    // The call fails while the store's view of a leader or a range is out of date.
     await round.until(`UnsafeDestroyRange on ${store.name}`, 20_000, async () => {
       const { error } = await round.callStore(store, "UnsafeDestroyRange", range);
       requireCalm(round);
@@ -194,7 +194,7 @@ async function ingestVersions(round: TxnRound): Promise<void> {
   await leaveLocks(round);
   const commitTs = round.nearTimestamp();
   const imported = round.someOf(round.keys);
-  // It would look like the commit of a transaction that still has locks.
+  // An import at this timestamp would look like the commit of a transaction that still has locks.
   if (round.txns.some((txn) => txn.startTs === commitTs && !txn.statuses.has(0n))) return;
   let value = round.value();
   for (let i = 0; i < 2; i++) {

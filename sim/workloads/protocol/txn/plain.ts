@@ -46,6 +46,6 @@ export async function endPlain(round: TxnRound, txn: Txn, commits: boolean): Pro
   await resolveKeys(round, txn, status, [...txn.written]);
 }
 
-/** Its reply shows whether `key` is still locked. */
+/** The reply to a heartbeat shows whether `key` is still locked. */
 export const heartbeatPlain = (round: TxnRound, txn: Txn, key: Key): Promise<unknown> =>
   round.send(key, "KvTxnHeartBeat", { primaryLock: key, startVersion: txn.startTs });
