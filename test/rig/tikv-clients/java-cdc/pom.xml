@@ -29,7 +29,7 @@
   </dependencies>
 
   <build>
-    <directory>${project.basedir}/../../../dist/java-cdc</directory>
+    <directory>${project.basedir}/../../../../dist/java-cdc</directory>
     <sourceDirectory>src</sourceDirectory>
     <plugins>
       <plugin>

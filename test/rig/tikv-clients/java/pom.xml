@@ -29,7 +29,7 @@
   </dependencies>
 
   <build>
-    <directory>${project.basedir}/../../../dist/java</directory>
+    <directory>${project.basedir}/../../../../dist/java</directory>
     <sourceDirectory>src</sourceDirectory>
     <plugins>
       <plugin>
