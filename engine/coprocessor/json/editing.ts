@@ -26,13 +26,17 @@ export type Edit = (
 export const replaceAt: Edit = (root, path, value, budget) =>
   update(root, path, budget, () => value);
 
+/** `JSON_ARRAY_APPEND`. Unlike MySQL, TiDB 8.5 and TiKV append the elements of an array. */
 export const appendAt: Edit = (root, path, value, budget) =>
+  update(root, path, budget, (old) => arrayNode([...asElements(old), ...asElements(value)]));
+
+const pushAt: Edit = (root, path, value, budget) =>
   update(root, path, budget, (old) => arrayNode([...asElements(old), value]));
 
 export const insertAt: Edit = (root, path, value, budget) => {
   const last = path.at(-1);
   if (last === undefined || select(root, path, budget).length > 0) return root;
-  if (last.type === "element") return appendAt(root, path.slice(0, -1), value, budget);
+  if (last.type === "element") return pushAt(root, path.slice(0, -1), value, budget);
   return update(root, path.slice(0, -1), budget, (parent) =>
     isObject(parent) ? withChild(parent, last, value) : parent,
   );

@@ -74,7 +74,10 @@ export function select(root: JsonNode, path: Path, budget: EvalBudget): JsonNode
   return nodes;
 }
 
-/** For an index or a range, any other value counts as an array of itself. */
+/**
+ * A value that is no array counts as an array of itself for `[0]` and for a range from 0. Unlike
+ * MySQL, TiDB 8.5 and TiKV do not select it with `[last]`.
+ */
 export function follow(node: JsonNode, leg: Leg, budget: EvalBudget): JsonNode[] {
   const listsChildren = leg.type !== "member" && leg.type !== "element" && isContainer(node);
   budget.charge(2 * NODE_WORK * (listsChildren ? 1 + childCount(node) : 1));
@@ -84,7 +87,7 @@ export function follow(node: JsonNode, leg: Leg, budget: EvalBudget): JsonNode[]
       return value === undefined ? [] : [value];
     }
     case "element": {
-      if (!isArray(node)) return leg.index === 0 || leg.index === -1 ? [node] : [];
+      if (!isArray(node)) return leg.index === 0 ? [node] : [];
       const index = positionIn(node, leg.index);
       return index >= 0 && index < childCount(node) ? [childAt(node, index)] : [];
     }

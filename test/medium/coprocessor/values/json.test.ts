@@ -77,6 +77,16 @@ test("paths select members, elements, ranges and descendants", () => {
   check("JsonLengthSig", [document, "$.*"], "error 3149");
 });
 
+test("`[last]` of a scalar and the appending of an array follow TiDB 8.5, and not MySQL", () => {
+  check("JsonExtractSig", [json('{"tag": "a"}'), "$.tag[last]"], "NULL");
+  check("JsonExtractSig", [json('{"tag": "a"}'), "$.tag[0]"], '"a"');
+  check("JsonSetSig", [json('"a"'), "$[last]", json("5")], '["a", 5]');
+  check("JsonReplaceSig", [json('"a"'), "$[last]", json("5")], '"a"');
+  check("JsonArrayAppendSig", [json("[1]"), "$", json("[2, [3]]")], "[1, 2, [3]]");
+  check("JsonArrayAppendSig", [json("{}"), "$", json("{}")], "[{}, {}]");
+  check("JsonInsertSig", [json("[1]"), "$[1]", json("[2]")], "[1, [2]]");
+});
+
 test("edits and merges follow MySQL", () => {
   const edits = [json('{"a": 1}'), "$.a", json("2"), "$.b", null];
   check("JsonSetSig", edits, '{"a": 2, "b": null}');
