@@ -240,10 +240,8 @@ export function answerRead(call: RawRead, view: RawView, bounds: KeyRange): Tikv
         response: RawGetResponse.make(value === undefined ? { notFound: true } : { value }),
       };
     }
-    case "RawBatchGet": {
-      const keys = call.request.keys.toSorted((a, b) => (a < b ? -1 : a > b ? 1 : 0));
-      return { method: call.method, response: batchGet(keys, call.request.cf, view) };
-    }
+    case "RawBatchGet":
+      return { method: call.method, response: batchGet(call.request.keys, call.request.cf, view) };
     case "RawScan":
       return { method: call.method, response: rawScan(call.request, view, bounds) };
     case "RawBatchScan":

@@ -22,9 +22,14 @@ const ROLE_NAMES = new Map<number, string>(
 
 export const upperHex = (key: Key): string => hex(key).toUpperCase();
 
+export const regionById = (state: PlacementState, id: string): RegionInfo | undefined =>
+  /^\d{1,15}$/.test(id) ? registry.byId(registryOf(state), Number(id)) : undefined;
+
 export const findRegion = (state: PlacementState, id: string): RegionInfo =>
-  (/^\d{1,15}$/.test(id) ? registry.byId(registryOf(state), Number(id)) : undefined) ??
-  notFound(id);
+  regionById(state, id) ?? notFound(id);
+
+/** What PD answers, with status 200, for a region that it does not know. TiDB relies on that. */
+export const NO_REGION_JSON: object = { id: 0, start_key: "", end_key: "", leader: {} };
 
 export const peerJson = ({ id, storeId, role }: Peer): object => ({
   id,

@@ -9,6 +9,8 @@ import type { ApiContext, Resource } from "./context.ts";
 import { escapedKey, hexKey, integer, queryKey, unsigned } from "./input.ts";
 import {
   findRegion,
+  NO_REGION_JSON,
+  regionById,
   matchingRegions,
   regionFlow,
   regionJson,
@@ -27,7 +29,10 @@ export function regionRoutes({ driver }: ApiContext): Resource {
     async (_, query) =>
       regionsPage(driver.state, await topRegions(driver.state, rank, Math.max(0, limitOf(query))));
   return {
-    "GET /region/id/*": (id) => json(regionJson(driver.state, findRegion(driver.state, id))),
+    "GET /region/id/*": (id) => {
+      const info = /^\d+$/.test(id) ? regionById(driver.state, id) : findRegion(driver.state, id);
+      return json(info === undefined ? NO_REGION_JSON : regionJson(driver.state, info));
+    },
     "GET /region/key/*": (name, query, { target }) => {
       const escaped = /\/region\/key\/([^?]*)/.exec(target)?.[1] ?? "";
       const key = query.get("format") === "hex" ? hexKey(name, "key") : escapedKey(escaped);

@@ -108,6 +108,7 @@ async function checkRegions({ send, ok, regions, stores }: Api): Promise<void> {
     async () => (await regions()).filter(({ leader }) => leader).length === 3,
   );
   const ids = async (path: string): Promise<number[]> => (await regions(path)).map(({ id }) => id);
+  assert.match(await send("GET /region/id/99999"), '200 {"id":0,');
   assert.match(await send("GET /region/key/%E8"), `200 {"id":${middle},`);
   assert.match(await send("GET /region/key/ea?format=hex"), `200 {"id":${last},`);
   assert.equal(await ids("/key?key=%E8&limit=-1"), [middle, last]);

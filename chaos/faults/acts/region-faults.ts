@@ -74,8 +74,10 @@ async function scannedKeys({ target: { request, exchange } }: Action): Promise<r
   return (pairs ?? kvs ?? []).map(({ key }) => key);
 }
 
-const regionOf = ({ cluster, target }: Action): Promise<Region | undefined> =>
-  cluster.api<Region>(`region/id/${contextOf(target)?.regionId}`);
+async function regionOf({ cluster, target }: Action): Promise<Region | undefined> {
+  const region = await cluster.api<Region>(`region/id/${contextOf(target)?.regionId}`);
+  return region?.id === 0 ? undefined : region;
+}
 
 /** Gives PD an operator, and waits until the region shows its effect. */
 const operate =

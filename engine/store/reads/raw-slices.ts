@@ -8,7 +8,6 @@ import {
   type Slice,
   type SliceInput,
   sliceOfKeys,
-  sortedKeys,
   START,
 } from "./slice.ts";
 import type { KvView } from "../../storage/view.ts";
@@ -21,7 +20,7 @@ export function rawSlice(call: RawRead, input: SliceInput, records: KvView): Sli
   const { method, request } = call;
   switch (method) {
     case "RawBatchGet":
-      return sliceOfKeys(input, at.keys ?? sortedKeys(request.keys), (keys) => ({
+      return sliceOfKeys(input, at.keys ?? request.keys, (keys) => ({
         method,
         response: batchGet(keys, request.cf, view),
       }));

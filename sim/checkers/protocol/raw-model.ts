@@ -89,12 +89,10 @@ class Execution {
           ? { ttl: BigInt(entry.expiresAt && entry.expiresAt - this.#now) }
           : { notFound: true };
       }
-      case "RawBatchGet":
-        return {
-          pairs: this.#scan({}).flatMap((pair) =>
-            request.keys.filter((key) => key === pair.key).map(() => pair),
-          ),
-        };
+      case "RawBatchGet": {
+        const all = this.#scan({});
+        return { pairs: request.keys.flatMap((key) => all.filter((pair) => pair.key === key)) };
+      }
       case "RawScan": {
         const { kvs, hasMore } = this.#attempt.response as RawScanResponse;
         const isPage = hasMore && request.pageBytes > 0 && kvs.length > 0;

@@ -179,7 +179,7 @@ test("a batch scan whose range runs the wrong way is refused by name", () => {
   assert.is(kvs[0]?.error?.abort, "Invalid KeyRange");
 });
 
-test("a batch get leaves out what is missing and answers in the order of keys", () => {
+test("a batch get leaves out what is missing and answers in the order of the request", () => {
   const request = RawBatchGetRequest.make({ keys: ["c", "x", "a"] as Key[] });
   const { pairs } = letters("a", "b", "c").read<"RawBatchGet">({
     method: "RawBatchGet",
@@ -187,7 +187,7 @@ test("a batch get leaves out what is missing and answers in the order of keys", 
   }) as { pairs: readonly KvPair[] };
   assert.equal(
     pairs.map(({ key }) => key),
-    ["a", "c"],
+    ["c", "a"],
   );
 });
 
