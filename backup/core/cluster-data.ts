@@ -17,6 +17,7 @@ import { MessageTooLarge } from "../../client/core/calls/call-errors.ts";
 import { ReplySizer, TARGET_BYTES } from "../../client/core/routing/reply-size.ts";
 import { LockResolver } from "../../client/core/locks/resolver.ts";
 import { Snapshot } from "../../client/core/reads/snapshot.ts";
+import { requireKept } from "../../client/core/pd/barriers.ts";
 import { type Entries, type Entry, quoted } from "./entries.ts";
 import type { Scope } from "./manifest.ts";
 import { backoffOf, refuse, type Run } from "./ports.ts";
@@ -147,6 +148,10 @@ export class ClusterData {
 
   async #snapshotPage(snapshot: Snapshot, request: PageRequest): Promise<EntryPage> {
     const { pairs, next } = await snapshot.page(this.backoff(), request);
+    const { stores, placement, ports } = this.cluster;
+    // A barrier does not bind every collector of TiKV, so even a young snapshot may lose versions.
+    if (!stores.areRutile && ports.database === undefined)
+      await requireKept(placement, this.backoff(), snapshot.timestamp);
     const entries = pairs.map(({ key, value, expiresAtMs }) => ({
       key,
       value,

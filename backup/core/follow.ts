@@ -76,9 +76,12 @@ export async function followBackup(run: Run, request: FollowRequest): Promise<vo
   const { state, plan, data, now } = await planBackup(run, { ...request, resume: true });
   if (data.isRaw) refuse("--follow does not apply to raw data, which has no versions");
   let hold = new LogHold(data, plan, now);
-  if (!(await clusterInfo(run, data.cluster)).hasChangeFeed) {
-    refuse("--follow needs feature level 3: upgrade all nodes");
-  }
+  const { isTikv, hasChangeFeed } = await clusterInfo(run, data.cluster);
+  if (isTikv)
+    refuse(
+      "the cluster is TiKV, which --follow does not support: take incremental backups with --base",
+    );
+  if (!hasChangeFeed) refuse("--follow needs feature level 3: upgrade all nodes");
   let backup = plan;
   if (state !== "complete") {
     const feed = { start: plan.start, end: plan.end, from: now, previous: false, signal: run.stop };

@@ -1,6 +1,12 @@
 /** What backup and restore ask of the placement driver: versions, a GC barrier and the oracle. */
 import { EMPTY_KEY, type Key, prefixEnd } from "../../engine/base/bytes.ts";
-import { allows, levelOfTag, OLDEST_LEVEL, tooOld } from "../../engine/base/features.ts";
+import {
+  allows,
+  isTikvBuild,
+  levelOfTag,
+  OLDEST_LEVEL,
+  tooOld,
+} from "../../engine/base/features.ts";
 import { physicalOf, type Timestamp } from "../../engine/base/timestamp.ts";
 import * as pdpb from "../../engine/protocol/gen/pdpb.ts";
 import type { PdCall } from "../../engine/protocol/services.ts";
@@ -8,7 +14,8 @@ import { INVALID_ARGUMENT, UNIMPLEMENTED } from "../../engine/protocol/status.ts
 import { Backoff } from "../../client/core/calls/backoff.ts";
 import type { Cluster } from "../../client/core/routing/cluster.ts";
 import { ClientError } from "../../client/core/errors.ts";
-import type { ReplyTo } from "../../client/core/pd/placement.ts";
+import { deleteBarrier, setBarrier } from "../../client/core/pd/barriers.ts";
+import type { Attempt, ReplyTo } from "../../client/core/pd/placement.ts";
 import { eitherOf, Ending } from "../../client/core/calls/signals.ts";
 import type { Scope } from "./manifest.ts";
 import { BackupError, backoffOf, type Calling, refuse, type Run } from "./ports.ts";
@@ -25,6 +32,8 @@ export interface ClusterInfo {
   readonly clusterId: bigint;
   readonly apiVersion: number;
   readonly stores: number;
+  /** The stores are TiKV's, which have no feature level. */
+  readonly isTikv: boolean;
   /** With API version 1 and `storage.enable-ttl`, the stores serve no transactions. */
   readonly isRawOnly: boolean;
   /** False if a store returns the entries of transactions to raw scans. */
@@ -56,6 +65,7 @@ export async function clusterInfo(run: Calling, cluster: Cluster): Promise<Clust
     clusterId: await cluster.placement.clusterId(backoff),
     apiVersion: stores.some(({ apiVersion }) => apiVersion === 2) ? 2 : 1,
     stores: stores.length,
+    isTikv: stores.some(({ gitHash }) => isTikvBuild(gitHash)),
     isRawOnly: stores.some(({ apiVersion }) => apiVersion === V1_WITH_TTL),
     separatesKinds: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "separate_kinds")),
     isUpgraded: stores.every(({ gitHash }) => allows(levelOfTag(gitHash), "ingestion")),
@@ -169,14 +179,11 @@ export class GcBarrier {
     const cluster = this.#cluster;
     const backoff = new Backoff(cluster.ports, RELEASE_WITHIN_MS, undefined);
     await bestEffort(async () => {
-      const keyspaceScope = await cluster.placement.gcScope(backoff);
-      await callPd(cluster, backoff, "DeleteGCBarrier", (header) =>
-        pdpb.DeleteGCBarrierRequest.make({ header, keyspaceScope, barrierId: this.#id }),
-      );
+      await repeated(backoff, () => deleteBarrier(cluster.placement, backoff, this.#id));
     });
   }
 
-  /** Failures are harmless: stores refuse reads and ingestions below their safe point. */
+  /** Failures are harmless, because a read or an ingestion below the safe point fails. */
   async #renew(done: Ending, isWanted: () => boolean): Promise<void> {
     const { ports } = this.#cluster;
     const { gcTtlSeconds, timeoutMs, stop } = this.#run;
@@ -189,15 +196,12 @@ export class GcBarrier {
   }
 
   async #set(backoff: Backoff): Promise<void> {
-    const fields = {
-      keyspaceScope: await this.#cluster.placement.gcScope(backoff),
-      barrierId: this.#id,
-      barrierTs: this.#timestamp,
-      ttlSeconds: BigInt(this.#run.gcTtlSeconds),
+    const barrier = {
+      id: this.#id,
+      timestamp: this.#timestamp,
+      ttlSeconds: this.#run.gcTtlSeconds,
     };
-    await callPd(this.#cluster, backoff, "SetGCBarrier", (header) =>
-      pdpb.SetGCBarrierRequest.make({ header, ...fields }),
-    );
+    await repeated(backoff, () => setBarrier(this.#cluster.placement, backoff, barrier));
   }
 }
 
@@ -210,18 +214,23 @@ export async function bestEffort(work: () => Promise<void>): Promise<void> {
   }
 }
 
-export async function callPd<M extends PdCall["method"]>(
+export function callPd<M extends PdCall["method"]>(
   { placement }: Cluster,
   backoff: Backoff,
   method: M,
   make: (header: pdpb.RequestHeader) => Extract<PdCall, { method: M }>["request"],
 ): Promise<ReplyTo<M>> {
+  return repeated(backoff, () =>
+    placement.attempt(backoff, method, (header) => ({ method, request: make(header) }) as PdCall),
+  );
+}
+
+async function repeated<Response>(
+  backoff: Backoff,
+  ask: () => Promise<Attempt<Response>>,
+): Promise<Response> {
   for (;;) {
-    const attempt = await placement.attempt(
-      backoff,
-      method,
-      (header) => ({ method, request: make(header) }) as PdCall,
-    );
+    const attempt = await ask();
     if (attempt.ok) return attempt.response;
     const { code, problem } = attempt;
     if (isBarrierTooOld(problem)) throw new BackupError("expired", problem);

@@ -76,6 +76,10 @@ export async function planBackup(run: Run, request: BackupRequest): Promise<Back
     refuse(`${model.directory.path} is a backup of cluster ${model.clusterId}, not ${clusterId}`);
   }
   checkKeyspace(info, scope);
+  if (data.isRaw && info.isTikv)
+    refuse(
+      "the cluster is TiKV, whose raw scans omit expiry times: use ctl export --raw for keys that do not expire, or BR",
+    );
   if (data.isRaw && !isUpgraded) refuse("a raw backup needs feature level 2: upgrade all nodes");
   const now = await data.now();
   const { timestamp = existing?.timestamp ?? now } = request;

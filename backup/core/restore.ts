@@ -134,6 +134,10 @@ class Restore {
     const [run, data, { chain }] = [this.#run, this.#data, this.#request];
     const info = await clusterInfo(run, data.cluster);
     const { apiVersion, tooOld } = info;
+    if (info.isTikv)
+      refuse(
+        "the target is TiKV, which cannot ingest this format: restore into Rutile, and then move the keys with ctl export and ctl import",
+      );
     if (tooOld !== undefined)
       refuse(`${tooOld}: upgrade or remove it, or restore with the command of its release`);
     const keyspace = data.cluster.placement.keyspaceName;

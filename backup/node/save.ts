@@ -134,6 +134,11 @@ function refuseUncovered(
     refuse(
       `${found}, whose past values --timestamp cannot read: leave them out with --transactional`,
     );
+  if (info.isTikv) {
+    refuse(
+      `the cluster is TiKV, and has ${describeScope(raw)}: back up the rest with --transactional, and copy the raw keys with ctl export --raw`,
+    );
+  }
   if (info.apiVersion === 1 && !info.separatesKinds) {
     refuse(
       `${found}, which stores before release 0.14.0 mix with transactional data: finish the upgrade, or take one backup with --transactional and one with --raw`,

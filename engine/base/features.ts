@@ -100,3 +100,6 @@ export function levelOfTag(tag: string): FeatureLevel {
   const digits = /^rutile-level-([1-9]\d{0,2})$/.exec(tag)?.[1];
   return digits === undefined ? BASE_LEVEL : Number(digits);
 }
+
+/** TiKV registers the hash of its commit. Rutile registers a `buildTag`, and 0.1.0 nothing. */
+export const isTikvBuild = (tag: string): boolean => tag !== "" && !tag.startsWith("rutile");

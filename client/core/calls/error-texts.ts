@@ -54,7 +54,8 @@ export const isNotPdLeader: Test = (text) => /not? leader/.test(text);
 export const isClusterMismatch: Test = (text) =>
   /mismatch cluster id|the request is for cluster \d/.test(text);
 export const isUnknownStore: Test = (text) => /invalid store ID \d+, not found/.test(text);
-export const isBarrierTooOld: Test = (text) => text.includes("BehindTxnSafePoint");
+export const BARRIER_TOO_OLD = "BehindTxnSafePoint";
+export const isBarrierTooOld: Test = (text) => text.includes(BARRIER_TOO_OLD);
 export const isTooFarAhead: Test = (text) => text.includes("hours ahead");
 
 // The client's own texts.

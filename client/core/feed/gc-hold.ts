@@ -4,7 +4,7 @@
  * failure ends no watch: stores refuse a position that was collected.
  */
 import { MAX_TIMESTAMP, type Timestamp, ZERO_TIMESTAMP } from "../../../engine/base/timestamp.ts";
-import { DeleteGCBarrierRequest, SetGCBarrierRequest } from "../../../engine/protocol/gen/pdpb.ts";
+import { deleteBarrier, setBarrier } from "../pd/barriers.ts";
 import { Backoff } from "../calls/backoff.ts";
 import type { Cluster } from "../routing/cluster.ts";
 import { ClientError } from "../errors.ts";
@@ -151,16 +151,11 @@ export class GcHolds {
   async #set(backoff: Backoff, barrier: Barrier): Promise<boolean> {
     const { placement } = this.#cluster;
     const ttlMs = Math.max(1, Math.round(barrier.expiresAtMs - this.#sentAtMs));
-    const fields = {
-      barrierId: this.#barrierId,
-      barrierTs: barrier.ts,
-      ttlSeconds: BigInt(Math.ceil(ttlMs / 1000)),
-      keyspaceScope: await placement.gcScope(backoff),
-    };
-    const attempt = await placement.attempt(backoff, "SetGCBarrier", (header) => ({
-      method: "SetGCBarrier",
-      request: SetGCBarrierRequest.make({ header, ...fields }),
-    }));
+    const attempt = await setBarrier(placement, backoff, {
+      id: this.#barrierId,
+      timestamp: barrier.ts,
+      ttlSeconds: Math.ceil(ttlMs / 1000),
+    });
     if (attempt.ok) this.#confirmed = barrier;
     else {
       if (isBarrierTooOld(attempt.problem))
@@ -174,11 +169,7 @@ export class GcHolds {
   async #delete(backoff: Backoff): Promise<void> {
     const { placement } = this.#cluster;
     this.#confirmed = NO_BARRIER;
-    const fields = { barrierId: this.#barrierId, keyspaceScope: await placement.gcScope(backoff) };
-    await placement.attempt(backoff, "DeleteGCBarrier", (header) => ({
-      method: "DeleteGCBarrier",
-      request: DeleteGCBarrierRequest.make({ header, ...fields }),
-    }));
+    await deleteBarrier(placement, backoff, this.#barrierId);
   }
 
   #warnIfUnprotected(problem: string): void {

@@ -21,7 +21,7 @@ import { type Bytes, type BytesLike, keyOf } from "../bytes.ts";
 import { type KeyValue, type Pair, withExpiry } from "../bytes.ts";
 import { type Cluster, type Located, type SendOptions, REPEATABLE } from "../routing/cluster.ts";
 import { setConnection } from "../connection.ts";
-import { ClientError } from "../errors.ts";
+import { requireKept } from "../pd/barriers.ts";
 import { describeLock, keyFailure } from "../locks/key-errors.ts";
 import { waitToRead } from "../locks/lock-waits.ts";
 import { CALL_RULES, priorityOf, SCAN_RULES } from "../options.ts";
@@ -346,11 +346,8 @@ export class Snapshot {
    * Refuses what has been read if versions that it needs may have been missing. Rutile's stores say
    * so themselves, but TiKV's answer with what is left. Asked behind the read, as the point moves.
    */
-  async #checkKept(backoff: Backoff): Promise<void> {
-    const { transaction } = await this.#cluster.placement.safePoints(backoff);
-    if (this.timestamp >= transaction) return;
-    const text = `timestamp ${this.timestamp} is below the GC safe point ${transaction}`;
-    throw new ClientError("expired", text);
+  #checkKept(backoff: Backoff): Promise<void> {
+    return requireKept(this.#cluster.placement, backoff, this.timestamp);
   }
 
   #seen(context: Context): Context {

@@ -182,8 +182,8 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
   bugsOf("design note 035", "swarm-keyspaces")(
     "N36",
     "a watch sets its GC barrier outside its keyspace",
-    "client/core/feed/gc-hold",
+    "client/core/pd/barriers",
     "keyspaceScope: await placement.gcScope(backoff),",
-    "keyspaceScope: undefined,",
+    'keyspaceScope: barrier.id.startsWith("watch") ? undefined : await placement.gcScope(backoff),',
   ),
 ];
