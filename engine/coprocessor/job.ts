@@ -20,7 +20,7 @@ import type { Steps } from "./evaluation/budget.ts";
 import type { EvalPorts } from "./expression/ports.ts";
 import { reject, RequestFailure } from "./failure.ts";
 import { type Environment, type Handler, RequestType } from "./handler.ts";
-import { Meter } from "./meter.ts";
+import { Meter, OutOfMemory } from "./meter.ts";
 import { Query, wireError } from "./query.ts";
 import { SqlError } from "./types/errors.ts";
 import { PREFIX_BYTES } from "../base/keyspace.ts";
@@ -31,6 +31,9 @@ const FIRST_BATCH_ROWS = 32;
 const PAGE_BYTES = 8 << 20;
 /** An estimate of what open cursors and the last batch keep in memory. */
 const SCAN_BYTES = 512 << 10;
+
+/** A request that makes its rows this many times larger fails, rather than have tiny regions. */
+const MAX_GROWTH = 16;
 
 /** A store gets this from its driver, so an embedded database does not load the coprocessor. */
 export type Coprocessor = (request: Request, environment: Omit<Environment, "ports">) => Job;
@@ -45,6 +48,8 @@ export class Job {
   readonly request: Request;
   /** An error that ended the job and that no request should cause. The store logs it. */
   fault: Error | undefined;
+  /** If the job has run out of memory, the size of the regions in which it would not have. */
+  fittingBytes: number | undefined;
   readonly #environment: Environment;
   /**
    * The length of the keyspace prefix. Handlers get table keys without the prefix, except for
@@ -179,12 +184,19 @@ export class Job {
     return Response.make({ data, range: this.#page, execDetailsV2 });
   }
 
+  #fittingBytes(): number | undefined {
+    const { maxBytes } = this.#meter;
+    const isSplittable = this.#rows > 1 && this.#rowBytes * MAX_GROWTH >= maxBytes;
+    return isSplittable ? Math.min(this.#rowBytes, maxBytes) : undefined;
+  }
+
   /**
    * Plans and stored rows both come from clients, and a job changes nothing but itself. So every
    * error other than a failed assertion fails only the request.
    */
   #failure(error: unknown): Response {
     if (!(error instanceof Error) || error instanceof AssertionError) throw error;
+    if (error instanceof OutOfMemory) this.fittingBytes = this.#fittingBytes();
     if (error instanceof RequestFailure && error.refusal !== undefined)
       return REFUSE.Coprocessor(keyErrorOf(error.refusal));
     if (error instanceof SqlError && this.request.tp === RequestType.Query) {

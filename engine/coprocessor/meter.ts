@@ -1,7 +1,9 @@
 /** Counts the work and the memory of one request. */
 import { EvalBudget } from "./evaluation/budget.ts";
-import { reject } from "./failure.ts";
+import { RequestFailure } from "./failure.ts";
 import type { Value } from "./types/value.ts";
+
+export class OutOfMemory extends RequestFailure {}
 
 export class Meter {
   /** An estimate for this slice, in the units of `ReadBudget`, as if all values were short. */
@@ -22,7 +24,9 @@ export class Meter {
   hold(bytes: number): void {
     this.bytes += bytes;
     if (this.bytes > this.maxBytes)
-      reject(`the coprocessor request needs more than ${this.maxBytes} bytes of memory`);
+      throw new OutOfMemory(
+        `the coprocessor request needs more than ${this.maxBytes} bytes of memory`,
+      );
   }
 
   /** Accounts for a value that outlives its batch, and detaches it from the block that it is in. */

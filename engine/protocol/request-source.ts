@@ -1,4 +1,5 @@
 /** The values of `request_source` in a context that change what a store does. */
+import type { Context } from "./gen/kvrpcpb.ts";
 import type { TikvCall } from "./services.ts";
 
 /** Marks the scans of backups, which stores run with what clients leave. */
@@ -15,3 +16,7 @@ export const isBackupScan = ({ method, request }: TikvCall): boolean =>
 /** Such a scan reads nothing, and has its region record the mark of a backup. */
 export const isBackupMark = ({ method, request }: TikvCall): boolean =>
   method === "KvScan" && request.file !== undefined && request.file.mark !== 0n;
+
+/** TiDB names the kind of each statement, as in `leader_external_Select`, or its own task. */
+export const isFromTidb = ({ context }: { readonly context: Context | undefined }): boolean =>
+  /(?:^|_)(?:external|internal)(?:_|$)/.test(context?.requestSource ?? "");

@@ -34,11 +34,11 @@ export function runCoprocessor(
   };
   const { job, since } = running;
   const response = job.run(turn.work.config.sliceWork, monotonicMs - since);
-  const { work, fault } = job;
+  const { work, fault, fittingBytes } = job;
   if (response === undefined)
     return { type: "suspended", work, task: { ...task, running, bytes: job.heldBytes } };
   const reply = { method: "Coprocessor", response } as const;
-  if (fault === undefined) return { type: "done", work, reply };
+  if (fault === undefined) return { type: "done", work, reply, fittingBytes };
   const message = "a coprocessor request failed with an unexpected error";
   const fields = { region: task.region.id, type: request.tp, error: String(fault).slice(0, 1024) };
   return { type: "done", work, reply, log: { type: "log", level: "error", message, fields } };

@@ -1,13 +1,13 @@
-/** Scans whose reply has outgrown its limit. `split/large-scans.ts` splits their regions. */
+/** Reads whose reply has outgrown its limit. `split/large-scans.ts` splits their regions. */
 import { isLeader } from "../../raft/query.ts";
 import { idOf } from "../../region/descriptor.ts";
 import { type RegionError, serverIsBusy } from "../../region/errors.ts";
-import { isScan, type ReadTask, replyLimitOf, type TaskStep } from "./task.ts";
+import { isScan, type ReadTask, type TaskStep } from "./task.ts";
 import type { ReadsTurn } from "./turn.ts";
 
 const SPLIT_MS = 500;
 
-/** If the scan needs a split and one can be made: asks for it, and returns an error to retry. */
+/** If the read needs a split and one can be made: asks for it, and returns an error to retry. */
 export function askForSplit(
   turn: ReadsTurn,
   task: ReadTask,
@@ -26,7 +26,7 @@ export function askForSplit(
 /** The larger limit of scans is for one that runs alone: memory does not hold several. */
 function exceededLimit(turn: ReadsTurn, task: ReadTask, step: TaskStep): number | undefined {
   const { config } = turn.work;
-  if (step.type === "done") return step.needsSplit ? replyLimitOf(task.call, config) : undefined;
+  if (step.type === "done") return step.fittingBytes;
   if (step.task.bytes <= config.replyBytes || !isScan(task.call)) return undefined;
   const isAlone = turn.readPool.tasks.every(
     (one) => one.ticket === task.ticket || !isScan(one.call),

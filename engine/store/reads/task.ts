@@ -5,6 +5,7 @@ import type { KeyRange } from "../../base/range.ts";
 import type { Job } from "../../coprocessor/job.ts";
 import { isMvccRead, type MvccRead } from "../../mvcc/calls.ts";
 import type { Region } from "../../protocol/gen/metapb.ts";
+import { isFromTidb } from "../../protocol/request-source.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import { columnFamily, type RawRead } from "../../raw/request.ts";
 import { regionErrorReply, replyTooLarge } from "../../region/errors.ts";
@@ -48,8 +49,8 @@ export type TaskStep = { readonly emptyRanges?: readonly KeyRange[] } & (
       readonly type: "done";
       readonly work: number;
       readonly reply: TikvReply;
-      /** The reply refuses a scan that would succeed in a smaller region. */
-      readonly needsSplit?: boolean;
+      /** The reply refuses a read that would succeed in regions of at most this size. */
+      readonly fittingBytes?: number | undefined;
       readonly log?: Extract<StoreEffect, { readonly type: "log" }>;
     }
   | {
@@ -96,7 +97,7 @@ export function runTask(task: ReadTask, tables: TableReader, config: ReadConfig)
       // TiKV's clients take a short reply for the end of the region, so it cannot be cut.
       if (bytes > limit) {
         const reply = regionErrorReply(call.method, replyTooLarge(task.region.id, bytes, limit));
-        return { type: "done", work, reply, needsSplit: isScan(call) };
+        return { type: "done", work, reply, fittingBytes: maySplitFor(call) ? limit : undefined };
       }
     }
     at = next ?? at;
@@ -107,6 +108,10 @@ export function runTask(task: ReadTask, tables: TableReader, config: ReadConfig)
 
 export const isScan = ({ method }: ReadTask["call"]): boolean =>
   method === "RawScan" || method === "RawBatchScan" || method === "KvScan";
+
+/** A program can ask for fewer keys at once, but TiDB fails the statement. */
+const maySplitFor = (call: ReadTask["call"]): boolean =>
+  isScan(call) || (call.method === "KvBatchGet" && isFromTidb(call.request));
 
 /** A client chooses the keys of other reads, but cannot know how much a range holds. */
 export const replyLimitOf = (call: ReadTask["call"], config: ReadConfig): number =>

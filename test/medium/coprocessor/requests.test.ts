@@ -88,7 +88,7 @@ test("an index lookup leaves rows that are locked or in other regions to the cli
   assert.ok(node.tables.reads.asyncReads > 0);
 });
 
-test("a page ends by rows, bytes, keys or memory; without paging too much memory is an error", () => {
+test("a page ends by rows, bytes, keys or memory; without paging, memory asks for a split", () => {
   const cluster = filled(20_000);
   const data = encodePlan([tableScan(), sumBy(column(2), column(0))], 1);
   assert.is(cluster.query().range, undefined);
@@ -102,13 +102,11 @@ test("a page ends by rows, bytes, keys or memory; without paging too much memory
     assert.equal(response.range, { start: keyOfRow(0), end: `${keyOfRow(31)}\0` });
     assert.is(response.execDetailsV2?.scanDetailV2?.processedVersions, 32);
   }
-  assert.match(cluster.query({ data }).otherError, "more than 20000 bytes of memory");
+  assert.match(cluster.query({ data }).regionError!.message, "is being split");
+  const orderBy = ROWS.map(() => ({ expr: column(2), desc: true }));
   assert.match(
-    cluster.ids([
-      tableScan(),
-      topN(column(2), 150, { orderBy: ROWS.map(() => ({ expr: column(2), desc: true })) }),
-    ]),
-    "of memory",
+    filled(20_000).ids([tableScan(), topN(column(2), 150, { orderBy })]),
+    "more than 20000 bytes of memory",
   );
 });
 
