@@ -101,7 +101,7 @@ function take64(view: DataView, at: number, state: Long, factor: bigint, weight:
   const y = u64(rotate(state.y + v[1] + word(6), 42n) * factor + v[0] * weight + word(5));
   const z = u64(rotate(state.z + w[0], 33n) * factor);
   return {
-    // These two change places with every round.
+    // `x` and `z` change places with every round.
     x: z,
     z: x,
     y,

@@ -49,7 +49,7 @@ export const has = <V>(map: IdMap<V>, id: number): boolean => get(map, id) !== u
 export const set = <V extends object | number>(map: IdMap<V>, id: number, value: V): IdMap<V> =>
   setAs(map, id, value, undefined);
 
-/** The same map if `id` is absent. */
+/** Returns `map` itself if `id` is absent. */
 export const remove = <V>(map: IdMap<V>, id: number): IdMap<V> => removeAs(map, id, undefined);
 
 /** A series of changes that copies each path once. The map that it starts from is not changed. */

@@ -39,7 +39,7 @@ export function keyspaceRange(mode: KeyMode, id: number): KeyRange {
   return { start: wordKey(prefix), end: wordKey(prefix + 1) };
 }
 
-/** The same range in stored keys and region borders. */
+/** The range of `keyspaceRange`, encoded as stored keys and region borders are. */
 export function encodedKeyspaceRange(mode: KeyMode, id: number): KeyRange {
   const { start, end } = keyspaceRange(mode, id);
   return { start: encodeMemcomparable(start), end: encodeMemcomparable(end) };

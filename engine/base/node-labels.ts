@@ -3,7 +3,7 @@
  * together.
  */
 
-/** Its value is the address of the node's first store. */
+/** The label's value is the address of the node's first store. */
 export const NODE_LABEL = "rutile-node";
 /** The position of a store in its node, from 0. */
 export const INDEX_LABEL = "rutile-index";

@@ -8,11 +8,13 @@ import type { Now } from "./time.ts";
 export interface Problem {
   /** A constant sentence. */
   readonly message: string;
-  /** What it is about, such as `region 7`. */
+  /** What the problem is about, such as `region 7`. */
   readonly subject: string;
   /** Why, and what to do if the node cannot repair it. */
   readonly cause: string;
-  /** How long it may last in normal operation. Until then it is neither logged nor listed. */
+  /**
+   * How long the problem may last in normal operation. Until then it is neither logged nor listed.
+   */
   readonly graceMs: number;
 }
 

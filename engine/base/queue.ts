@@ -7,7 +7,7 @@ export interface Queue<out T> {
   readonly length: number;
   /** The oldest items, in order. */
   readonly front: readonly T[];
-  /** Those added since, newest first. */
+  /** The items that were added after those of `front`, newest first. */
   readonly back: Link<T> | undefined;
 }
 

@@ -49,7 +49,7 @@ export const logicalOf = (timestamp: Timestamp): number =>
 
 export const maxTimestamp = (a: Timestamp, b: Timestamp): Timestamp => (a > b ? a : b);
 
-/** The timestamp behind `timestamp`, which must not be the greatest. */
+/** The timestamp after `timestamp`, which must not be the greatest. */
 export function nextTimestamp(timestamp: Timestamp): Timestamp {
   assert(timestamp < MAX_U64, "no timestamp comes behind the greatest");
   return (timestamp + 1n) as Timestamp;

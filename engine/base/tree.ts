@@ -50,7 +50,7 @@ export interface Edit<V> {
  * are values). Stepping out at either end and back in comes to the entry at that end.
  */
 export interface Cursor<V> {
-  /** Whether it stands at an entry; only then `key` and `value` may be read. */
+  /** Whether the cursor stands at an entry. Only then may `key` and `value` be read. */
   readonly valid: boolean;
   readonly key: Key;
   readonly value: V;

@@ -72,7 +72,7 @@ function elementAt(key: Key, at: number): Element | undefined {
   return code === FALSE || code === TRUE ? [String(code === TRUE), at + 1] : undefined;
 }
 
-/** It ends at a zero byte. A zero within it is followed by 0xff. */
+/** A string element ends at a zero byte. A zero within the string is followed by 0xff. */
 function stringAt(key: Key, at: number): Element | undefined {
   let end = key.indexOf("\x00", at + 1);
   while (end >= 0 && key[end + 1] === "\xff") end = key.indexOf("\x00", end + 2);

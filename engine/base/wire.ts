@@ -26,7 +26,9 @@ export type Decoded<T> =
 export interface Wire {
   /** `value` as fresh bytes. What is not wire data is a failed assertion. */
   readonly encode: (value: unknown) => Uint8Array;
-  /** The same bytes in the encoder's own buffer, which the next value overwrites. */
+  /**
+   * As `encode`, but the result lies in the encoder's own buffer, which the next value overwrites.
+   */
   readonly encodeBriefly: (value: unknown) => Uint8Array;
   /**
    * The one value that `bytes` are. Byte strings in it are views of `bytes`: copy what is kept

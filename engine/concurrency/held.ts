@@ -15,7 +15,7 @@ export interface HeldLocks {
   readonly term: Term;
   /** Records by encoded key. */
   readonly locks: Tree<Uint8Array>;
-  /** Keys and records together. */
+  /** The total size of the keys and records. */
   readonly bytes: number;
 }
 

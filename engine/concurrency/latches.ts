@@ -19,7 +19,7 @@ export interface Latches {
 interface Holder {
   readonly ticket: Ticket;
   readonly keys: readonly Key[];
-  /** The number of latches that it still waits for. */
+  /** The number of latches that the command still waits for. */
   readonly missing: number;
 }
 

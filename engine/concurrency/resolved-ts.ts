@@ -62,7 +62,7 @@ export interface ScannedLocks {
   readonly abandoned: readonly LockInfo[];
 }
 
-/** For one scan. The next round finds the others. */
+/** The most abandoned commits that one scan reports. The next round finds the others. */
 const MAX_ABANDONED = 64;
 
 /** A lock and all known keys of its commit, by start timestamp and primary key. */

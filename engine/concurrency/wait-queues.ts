@@ -13,17 +13,17 @@ import type { LockInfo } from "../protocol/gen/kvrpcpb.ts";
 
 export interface Waiter {
   readonly ticket: Ticket;
-  /** Encoded: the key whose lock it waits for. */
+  /** The encoded key whose lock the request waits for. */
   readonly key: Key;
   /** The start timestamp of the waiting transaction. */
   readonly startTs: Timestamp;
-  /** The lock that blocks it. */
+  /** The lock that blocks the request. */
   readonly lock: LockInfo;
   /** The client's resource group tag, for diagnostics. */
   readonly tag: Uint8Array;
   /** Monotonic time at which the wait times out. */
   readonly until: number;
-  /** Monotonic time of its delayed wake-up. */
+  /** Monotonic time of the request's delayed wake-up. */
   readonly retryAt: number;
   /** Set once the lock has been released. */
   readonly released: Released | undefined;
@@ -31,7 +31,7 @@ export interface Waiter {
 
 export interface Released {
   readonly startTs: Timestamp;
-  /** 0 where it was rolled back. */
+  /** 0 if the lock's transaction was rolled back. */
   readonly commitTs: Timestamp;
 }
 

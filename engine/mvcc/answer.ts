@@ -6,7 +6,7 @@ import { MvccReader, type RecordDamage } from "./read/reader.ts";
 import { keyErrorOf } from "./refusal.ts";
 
 export interface Answer<Response> {
-  /** Its values are views of the stored bytes, not copies. */
+  /** The response's values are views of the stored bytes, not copies. */
   readonly response: Response;
   /** The damaged record that made the read fail. The response reports it too. */
   readonly damage: RecordDamage | undefined;

@@ -21,7 +21,7 @@ export const isExpiredAt = ({ expiresAtMs }: Expiring, timestamp: Timestamp): bo
 export const earlierExpiry = (a: number, b: number): number =>
   a === 0 || (b !== 0 && b < a) ? b : a;
 
-/** These are operations of their own, so that an older store refuses them. */
+/** Puts that expire have operation codes of their own, so that an older store refuses them. */
 export const isExpiringOp = (op: Op): boolean => op === Op.ExpiringPut || op === Op.ExpiringInsert;
 
 export const isPutOp = (op: Op): boolean => op === Op.Put || op === Op.Insert || isExpiringOp(op);

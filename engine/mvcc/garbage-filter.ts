@@ -46,7 +46,7 @@ class VersionFilter implements EntryFilter {
   /** The last version that was at or below `highest`, and whether it is a put that was skipped. */
   private readonly last: KeyBytes = new KeyBytes();
   private isSkipped = false;
-  /** For its key; undefined once one of its records could not be decoded. */
+  /** The filter for the key of `last`; undefined once a record of that key could not be decoded. */
   private filter: GcFilter | undefined;
 
   constructor(safePoint: Timestamp, keyspaces: KeyspaceSafePoints) {

@@ -21,7 +21,7 @@ import { isBehindFence, type Write } from "./record/write.ts";
 export type GcDecision =
   | "keep"
   | "drop"
-  /** Drop it, but only after all older versions of the key are gone. */
+  /** Drop the version, but only after all older versions of the key are gone. */
   | "drop_last";
 
 /** The fields of a write record that GC depends on. */

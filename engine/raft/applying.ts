@@ -18,7 +18,7 @@ export function commitTo(turn: Turn, index: LogIndex): void {
   draft.commit = index;
 }
 
-/** The same for a leader, which counts its uncommitted bytes. */
+/** As `commitTo`, for a leader, which also counts its uncommitted bytes. */
 export function commitAsLeader(turn: Turn, index: LogIndex): void {
   const { draft } = turn;
   for (let at = nextIndex(draft.commit); at <= index; at = nextIndex(at)) {

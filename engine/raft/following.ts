@@ -149,7 +149,7 @@ export function answerEarlierTerm(turn: Turn, to: PeerId, m: RaftMessage): void 
     case "read_index_response":
     case "timeout_now":
     case "snapshot_request":
-      // These need no response.
+      // Messages of these types need no response.
       break;
     default:
       unreachable(m);

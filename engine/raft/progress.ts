@@ -37,7 +37,7 @@ export interface Progress {
   readonly echoedMs: number;
   /** Whether `matched` rose at `heardMs`. A request of that same instant may be the older one. */
   readonly hasJustMatched: boolean;
-  /** Until when its promises count towards the lease. */
+  /** Until when the member's promises count towards the lease. */
   readonly leaseUntilMs: number;
   /** The epoch in which the member's store supports this leader (`quiescence.ts`); 0 for none. */
   readonly supportEpoch: number;
@@ -65,7 +65,7 @@ export function newProgress(peer: PeerId, next: LogIndex, nowMs: number): Mutabl
     inflightBytes: 0,
     pendingSnapshot: 0 as LogIndex,
     commitSent: 0 as LogIndex,
-    // In its favour: it has a whole election timeout to be heard.
+    // The member counts as just heard, so it has a whole election timeout to respond.
     heardMs: nowMs,
     echoedMs: NEVER_MS,
     hasJustMatched: false,

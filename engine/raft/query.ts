@@ -52,11 +52,11 @@ export interface PeerProgress {
   readonly peer: PeerId;
   /** The peer's log is durable and matches the leader's up to this index. */
   readonly matched: LogIndex;
-  /** When it was last heard, on the leader's monotonic clock in milliseconds. */
+  /** When the peer was last heard, on the leader's monotonic clock in milliseconds. */
   readonly heardMs: number;
   /** The minimum index of the snapshot that it is waiting for. */
   readonly pendingSnapshot: LogIndex | undefined;
-  /** When it last reported that it has lost its data, on the same clock. */
+  /** When the peer last reported that it has lost its data, on the same clock. */
   readonly dataLostMs: number;
 }
 

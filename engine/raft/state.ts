@@ -82,7 +82,8 @@ export interface RaftState {
   /** When a leader was last heard from. This peer refuses votes for `electionMs` after that. */
   readonly heardMs: number;
   /**
-   * That leader's term, and its latest `sentAt`. A transfer with an earlier `sentAt` was aborted.
+   * The term and the latest `sentAt` of the leader that was last heard. A transfer with an earlier
+   * `sentAt` was aborted.
    */
   readonly heardTerm: Term;
   readonly heardSentAt: number;

@@ -15,7 +15,7 @@ import { isTransactional } from "./ownership.ts";
 /** What a read looks at: an instant, and the reader's clock in seconds of the Unix epoch. */
 export interface RawView {
   readonly data: KvView;
-  /** The same instant without a budget, if `data` has one. */
+  /** A view of the same instant as `data` that charges no budget. Set if `data` charges one. */
   readonly records?: KvView | undefined;
   readonly mode: RawMode;
   readonly nowSeconds: number;

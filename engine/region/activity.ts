@@ -83,7 +83,10 @@ export interface GivenSupport {
 /** The start of the other store whose leaders get this support. */
 export interface LeaderStart {
   readonly incarnation: number;
-  /** When it replaced another. A follower that has not heard its leader since gives no support. */
+  /**
+   * When this incarnation replaced an earlier one. A follower that has not heard its leader since
+   * then gives no support.
+   */
   readonly since: number;
   /** `StoreContact.seenAt` before that. No response of an earlier epoch was sent later. */
   readonly earlierSeenAt: number;

@@ -9,7 +9,10 @@ import { expectCount, expectList, expectTuple } from "../base/wire.ts";
 import type { WriteAttempt } from "../protocol/gen/errorpb.ts";
 
 export const MAX_SLOTS = 4096;
-/** What is left of a full record. The room makes the sorting rare. */
+/**
+ * How many slots a full record keeps. Trimming a record sorts its slots, and the freed room makes
+ * that rare.
+ */
 const KEPT_SLOTS = 3072;
 /** A write is remembered at least this long, unless the record or its store is full. */
 export const PERIOD_SECONDS = 600;

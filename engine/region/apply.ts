@@ -220,7 +220,8 @@ function readSwapped(turn: Turn, replica: Replica, entry: RawEntry): ReadResult<
     isSwap(one) ? data.findBelow(view, one.cf, one.key) : undefined;
   if (!turn.defersSwaps && !isDetached(replica))
     return tryRead(turn, "apply", regionId(replica), (view) => commands.map((c) => find(view, c)));
-  // These continue past corruption, so the other commands need their true values.
+  // A replica that defers swaps, or is detached, continues past corruption. So each key is read on
+  // its own, and an unreadable one does not spoil the values of the others.
   const reads = commands.map((one) => tryRead(turn, "blocking", 0, (view) => find(view, one)));
   const value = reads.map((read) => (read.type === "value" ? read.value : UNREADABLE));
   return { type: "value", value };

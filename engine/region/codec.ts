@@ -69,7 +69,10 @@ const STATUSES = ["more", "done", "refused", "writing", "unavailable"] as const;
 export const encodeStoreMessage = (message: StoreMessage, wire: Wire): Uint8Array =>
   wire.encode(toTuple(message));
 
-/** The same bytes in the buffer of `wire`, which its next value overwrites. */
+/**
+ * As `encodeStoreMessage`, but the result lies in the buffer of `wire`, and is valid only until
+ * `wire` encodes its next value.
+ */
 export const lendStoreMessage = (message: StoreMessage, wire: Wire): Uint8Array =>
   wire.encodeBriefly(toTuple(message));
 
@@ -132,7 +135,7 @@ function ackToTuple(m: SnapshotAck): readonly unknown[] {
 export const decodeStoreMessage = (bytes: Uint8Array, wire: Wire): Decoded<StoreMessage> =>
   wire.decodeWith(bytes, fromTuple);
 
-/** The same for bytes that may also be a batch of appends. */
+/** As `decodeStoreMessage`, for bytes that may also be a batch of appends. */
 export function decodeStoreMessages(
   bytes: Uint8Array,
   wire: Wire,

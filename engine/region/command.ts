@@ -113,7 +113,7 @@ export interface FlashbackEntry {
 export interface SplitChild {
   readonly key: Key;
   readonly region: number;
-  /** Ids of its peers, in the order of the parent's. */
+  /** The ids of the new region's peers, in the order of the parent's peers. */
   readonly peers: readonly number[];
 }
 
@@ -127,7 +127,10 @@ export interface MergeEntry {
   readonly confVer: number;
   /** The target in the source's log, the prepared source in the target's. */
   readonly other: Region;
-  /** Those of the source, in a commit: its replica may be gone when the entry is replayed. */
+  /**
+   * In a commit, the source's record of applied writes. The entry carries the record because the
+   * source's replica may be gone when the entry is replayed.
+   */
   readonly appliedWrites?: AppliedWrites | undefined;
 }
 

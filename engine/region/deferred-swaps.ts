@@ -36,7 +36,10 @@ export function dropSwaps(turn: Pick<Turn, "deferredSwaps">, { start, end }: Key
     turn.deferredSwaps = turn.deferredSwaps.filter(({ swap }) => !inRange(swap.key, start, end));
 }
 
-/** The same for ingested tables. If one of those is unreadable too, the outcome is lost. */
+/**
+ * Drops the deferred swaps whose keys the ingested tables overwrite. If such a table is unreadable
+ * too, the swap's outcome is lost.
+ */
 export function ingestOverSwaps(turn: Turn, tables: readonly TableMeta[]): void {
   turn.deferredSwaps = turn.deferredSwaps.flatMap((deferred) => {
     const { cf, key } = deferred.swap;

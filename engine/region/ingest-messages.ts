@@ -30,7 +30,10 @@ export interface IngestAddress extends IngestionId {
 
 export interface IngestChunk extends IngestAddress, Piece {
   readonly type: "ingest_chunk";
-  /** Their entry is in the leader's log already, and the receiver has asked for the tables. */
+  /**
+   * Set if the entry that ingests the tables is already in the leader's log, and the receiver has
+   * asked for them.
+   */
   readonly isRequired?: true;
 }
 

@@ -100,9 +100,11 @@ export function applyMembers(
   }
   const self = peerById(region, replica.peer.id as PeerId);
   if (self !== undefined) return withReplica(changed, { peer: self });
-  // It stays as a stranger until it may go; see `isStranger`.
+  // The removed replica stays on the store until `canLeave` allows its destruction; see
+  // `isStranger`.
   if (!canLeave(turn, changed)) return changed;
-  // Durable before the tombstone: what was applied up to here belongs to others too.
+  // The commit index must be durable before the tombstone, because other replicas of this store may
+  // depend on the applied entries.
   logCommit(turn, changed);
   destroy(turn, changed, epochOf(region));
   return undefined;

@@ -40,7 +40,7 @@ export function awaitIndex(
   return withReplica(replica, { reads: [...replica.reads, reads] });
 }
 
-/** Raft's answer. */
+/** Raft's answer to a request for a read index. */
 export interface ReadIndex {
   readonly ticket: Ticket;
   readonly index: LogIndex;
@@ -87,7 +87,10 @@ export function serveReads(turn: Turn, replica: Replica): Replica {
   return withReplica(replica, { reads: left.length === 0 ? NONE : left });
 }
 
-/** Raft can't say: the leader is unknown or not sure of itself. */
+/**
+ * Refuses the reads for which Raft has no read index, because the leader is unknown or could not
+ * confirm that it leads.
+ */
 export function dropReads(turn: Turn, replica: Replica, ticket: Ticket): Replica {
   return refuseWhere(turn, replica, "no leader has confirmed it", (w) => w.ticket === ticket);
 }

@@ -40,7 +40,7 @@ export interface Replicas {
   readonly worklists: Worklists;
   /** The greatest region or peer id; undefined if it must be searched again. */
   readonly maxId: number | undefined;
-  /** The same for the bounds of all known ranges. */
+  /** The bounds of all known ranges; undefined if they must be collected again. */
   readonly boundaries: readonly Key[] | undefined;
   readonly byId: idMap.IdMap<Replica>;
   /** Start keys of known ranges. */
@@ -54,16 +54,16 @@ export interface Replicas {
 }
 
 export interface Sleeping extends RecoveredGroup {
-  /** When its promises to leaders end. Unknown for a group that was found on disk. */
+  /** When the group's promises to leaders end. Unknown for a group that was found on disk. */
   readonly promisedUntilMs?: number;
 }
 
 /** A replica that was here and may not come back: this peer, or an older one of the region. */
 export interface Tombstone {
   readonly region: RegionId;
-  /** This is set only for region 0 (`store/leases/promises.ts`). */
+  /** Set only for region 0 (`store/leases/promises.ts`). */
   readonly promiseMs?: number;
-  /** So is this (`store/pd/directory-marks.ts`). */
+  /** Set only for region 0 (`store/pd/directory-marks.ts`). */
   readonly issuedMs?: number;
   readonly peer: number;
   readonly confVer: number;
@@ -113,7 +113,7 @@ export class Registry {
   private touched: Map<RegionId, Replica> | undefined;
   /** The last result of a search in `byId`. The requests of a step mostly name one region. */
   private lookedUp: Replica | undefined;
-  /** The same for `activity.awake`, and the tree that was searched. */
+  /** The last result of a search in `activity.awake`, and the tree that was searched. */
   private lastAwake: AwakeReplica | undefined;
   private lastAwakeIn: Activity["awake"] | undefined;
 
@@ -276,7 +276,7 @@ export class Registry {
     return list;
   }
 
-  /** All of them as they are now, in order of region. */
+  /** All replicas as they are now, in order of region. */
   all(): readonly Replica[] {
     this.write();
     return idMap.values(this.byId);
@@ -308,14 +308,14 @@ export class Registry {
     return (this.knownBoundaries ??= boundariesOf(this.overlapping(EMPTY_KEY, EMPTY_KEY)));
   }
 
-  /** Those that are awake, in order of region. */
+  /** The replicas that are awake, in order of region. */
   active(): readonly Replica[] {
     const { awake, hibernating, queued } = this.activity;
     if (hibernating.size + queued.size === 0) return this.all();
     return idMap.values(awake).map(({ region }) => this.found(region));
   }
 
-  /** Those with a greater region id, in order, as they were at the call. */
+  /** The replicas with a greater region id, in order, as they were at the call. */
   *after(region: number): IterableIterator<Replica> {
     this.write();
     for (const [, replica] of idMap.entries(this.byId, region + 1)) yield replica;

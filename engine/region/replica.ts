@@ -139,7 +139,7 @@ export interface SnapshotGeneration {
   readonly index: LogIndex;
   /** Describes the tables, once they are written. */
   readonly made: SnapshotHead | undefined;
-  /** Set if they are not on the disk, and are built from this job when they are sent. */
+  /** Set if the tables are not on the disk, and are built from this job when they are sent. */
   readonly source?: ExtractJob | undefined;
   /** Monotonic time at which a transfer last needed them. */
   readonly usedAt: number;

@@ -46,7 +46,8 @@ export function install(
   assert(metadata.index >= replica.applied, "a snapshot has all that its replica has applied");
   const region = regionId(replica);
   const { region: descriptor, tables } = incoming.head;
-  // What was applied until now may be what others on this store rest on, a split above all.
+  // Other replicas of this store may depend on the applied entries, above all on a split. So the
+  // log must record that those entries are committed.
   if (isInitialized(replica.region)) logCommit(turn, replica);
   // The source of a missed merge goes in the same batch: a crash finds both records or neither.
   for (const source of overlappedBy(turn, descriptor))
@@ -126,7 +127,10 @@ export const applyStateOf = (turn: Pick<Turn, "wire">, replica: Replica): ApplyS
   ),
 });
 
-/** Whether an entry that the snapshot has replaced was the one proposed can't be known any more. */
+/**
+ * Fails the proposals that the snapshot overtakes, and returns the others. If the snapshot covers a
+ * proposal's index, the replica cannot know whether that proposal was committed.
+ */
 function dropPending(turn: Turn, replica: Replica, metadata: SnapshotMetadata): Replica["pending"] {
   return replica.pending.filter((waiting) => {
     if (mayFollow(waiting, metadata)) return true;

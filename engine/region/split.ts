@@ -1,5 +1,5 @@
 /**
- * Splitting a region by keys. The region keeps the range behind the last key (TiKV's
+ * Splitting a region by keys. The region keeps the range after the last key (TiKV's
  * "right derive"); each new region gets the range before its key, and peers on the same stores.
  * Data does not move.
  */
@@ -31,7 +31,7 @@ import { inconsistency } from "../base/problems.ts";
 import { gapsWithin, inheritGaps } from "./feed-gaps.ts";
 
 /**
- * A region that was not grown from index 1 begins behind this one (TiKV's initial log position).
+ * The log of a region that a split creates begins after this index (TiKV's initial log position).
  */
 export const INITIAL_INDEX = 5 as LogIndex;
 export const INITIAL_TERM = 5 as Term;
@@ -92,7 +92,8 @@ export function applySplit(
     const grown = grow(turn, changed, region);
     if (grown !== undefined) turn.inheritSafeTs(grown, [replica]);
   }
-  // Last, because it replaces what is known of the old version.
+  // The parent inherits last, because that replaces the safe ts of its old version, which the new
+  // regions need.
   turn.inheritSafeTs(changed, [replica]);
   turn.events.push({ type: "epoch_changed", region: regionId(changed), cause: "split" });
   return { replica: changed, outcome: { type: "split", regions: [...regions, derived] } };
@@ -155,7 +156,8 @@ function grow(turn: Turn, parent: Replica, region: Region): Replica | undefined 
   const existing = turn.replicas.get(id);
   const isReplaced = existing !== undefined && existing.peer.id > peer.id;
   if (isReplaced || (gone !== undefined && gone.peer >= peer.id)) {
-    // It was removed from this store before the split got here: only its data is left.
+    // The new region's replica was removed from this store before the split was applied here. Only
+    // its data is left.
     clearRange(turn, region.startKey, region.endKey);
     return undefined;
   }

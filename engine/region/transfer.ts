@@ -143,7 +143,10 @@ export const receivedMessage = (message: StoreMessage, crc32: Crc32): StoreMessa
 export interface Receipt {
   /** The next piece to write. */
   readonly wanted: number;
-  /** The table it belongs to, by its place, how much of that is here, and the CRC-32 of that. */
+  /**
+   * The index of the table to which the next piece belongs. `received` counts the bytes of that
+   * table that have arrived, and `crc32` is their checksum.
+   */
   readonly table: number;
   readonly received: number;
   readonly crc32: number;

@@ -184,7 +184,8 @@ export function wakeForRequest(turn: Turn, replica: Replica): Replica {
     if (!isLeader(raft))
       current = resume(turn, current, withElectionAt(current.raft, campaignAt(current, now)));
   } else {
-    // It has waited long enough, but a client asks all peers: keep the random part of the timeout.
+    // The queued replica has waited long enough to campaign. But a client asks all peers, so the
+    // random part of the timeout stays and keeps them from campaigning at once.
     current = resume(turn, replica, withElectionAt(raft, now + raft.timeoutMs - electionMs));
   }
   const { region, busyAt, dequeuedAt } = awakeEntry(turn, current) as AwakeReplica;

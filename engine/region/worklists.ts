@@ -7,17 +7,20 @@ import type { Replica } from "./replica.ts";
 type Regions = idMap.IdMap<RegionId>;
 
 export interface Worklists {
-  /** Those for which `isUnsettled` holds. The store heartbeat describes them. */
+  /** The regions for which `isUnsettled` holds. The store heartbeat describes them. */
   readonly unsettled: Regions;
   /** The regions for which `isUnreported` holds. */
   readonly unreported: Regions;
   /** Present and former leaders that have changed since the split checker last removed them. */
   readonly unmeasured: Regions;
-  /** The same for the resolver, which removes those that can share the store's resolved ts. */
+  /**
+   * Present and former leaders that have changed since the resolver last removed them. The resolver
+   * removes those that can share the store's resolved ts.
+   */
   readonly unresolved: Regions;
   /** Replicas, also removed ones, whose safe ts is not known to be one that a store shares. */
   readonly unshared: Regions;
-  /** Those for which `isUntruncated` holds. The space check flushes and truncates them. */
+  /** The regions for which `isUntruncated` holds. The space check flushes and truncates them. */
   readonly untruncated: Regions;
   /** Regions, also removed ones, whose apply state has changed since the last freeze. */
   readonly unfrozen: Regions;
@@ -121,7 +124,10 @@ export function withChange(
 export const withUnfrozen = (lists: Worklists, region: RegionId): Worklists =>
   withLists(lists, { unfrozen: having(lists.unfrozen, region, true) });
 
-/** It must compare all that `applyStateOf` reads. Only a flush raises `flushed` again. */
+/**
+ * This test must compare every field that `applyStateOf` reads. Only a flush raises `flushed`
+ * again.
+ */
 const changesApplyState = (before: Replica | undefined, after: Replica | undefined): boolean =>
   before === undefined ||
   after === undefined ||

@@ -1,6 +1,6 @@
 /**
  * The storage state machine: a shared Raft log and an LSM tree, which write in separate lanes.
- * `log/lane.ts` and `lsm/work.ts` list the invariants of each. These hold between them:
+ * `log/lane.ts` and `lsm-scheduler/work.ts` list the invariants of each. These hold between them:
  *
  * 1. Each lane has at most one write in flight, and the log never waits for the table lane.
  * 2. The Raft log is the only write-ahead log. The tables hold each region up to its apply state in

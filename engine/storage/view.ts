@@ -38,7 +38,7 @@ export type Entries = Required<Pick<EntryCursor, "valid" | "key" | "seek" | "dra
 
 /** An entry among those of one filter key. */
 export interface KvVersion {
-  /** Its key without the filter key. */
+  /** The version's key without the filter key. */
   readonly rest: Key;
   /** Perhaps a view of a cached block: copy what outlives the step. */
   readonly value: Uint8Array;

@@ -28,7 +28,7 @@ export const JSON_BYTE_WORK = 16;
 
 /** By the names of signatures. The first match counts, and all others have `TEXT`. */
 const RATES: readonly (readonly [RegExp, Rate | undefined])[] = [
-  // Their comparators charge.
+  // Comparisons have no rate, because their comparators charge the work.
   [/^(?:(?:LT|LE|EQ|NE|GE|GT|NullEQ|In|Field)(?:String|Json|VectorFloat32)|Strcmp)$/, undefined],
   [/^(?:If|CaseWhen|Coalesce|Elt$|Concat|Like|Replace$|Substring\dArgs$)|IsNull$/, COPY],
   [/^(?:Length|BitLength|ASCII|CharLength|Right|Upper|Lower|CastJsonAsJson)$/, COPY],

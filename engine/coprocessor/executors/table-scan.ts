@@ -27,7 +27,7 @@ export class TableRows implements ColumnSource {
   readonly #handleIds: readonly number[];
   readonly #cell = new Cell();
   readonly #batch: Batch;
-  /** These offsets are used for rows of format 1. */
+  /** Only rows of format 1 use these offsets. */
   #offsets: (ReadonlyMap<number, number> | undefined)[] = [];
 
   /** `handleIds` are the columns of a common handle. */

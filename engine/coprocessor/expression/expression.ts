@@ -20,7 +20,10 @@ export interface Expression {
   readonly constant: Value | undefined;
   /** The offsets of all columns that `at` may read. */
   readonly reads: readonly number[];
-  /** True if it calls a function that reads or makes a string, a JSON document or a vector. */
+  /**
+   * True if the expression calls a function that reads or makes a string, a JSON document or a
+   * vector.
+   */
   readonly hasVariableCost?: boolean;
 }
 

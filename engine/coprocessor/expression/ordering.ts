@@ -17,7 +17,7 @@ import { bytesToReal } from "../evaluation/conversion.ts";
 import { JSON_BYTE_WORK, PARSE } from "../evaluation/work.ts";
 
 export type Comparator<K extends Kind = Kind> = (a: ValueOf[K], b: ValueOf[K]) => number;
-/** The same key of a `Map` for values that compare as equal. */
+/** Gives a value's key in a `Map`. Values that compare as equal get the same key. */
 export type GroupKey<K extends Kind = Kind> = (value: ValueOf[K]) => string | number | bigint;
 export type Truth<K extends Kind = Kind> = (value: ValueOf[K], context: EvalContext) => boolean;
 

@@ -66,7 +66,7 @@ export interface Offload {
 }
 
 export interface EvalPorts {
-  /** Without it, every row is evaluated on the store's thread. */
+  /** Without this port, every row is evaluated on the store's thread. */
   readonly offload?: Offload;
   readonly zones: ZoneSource;
   readonly randomBytes: (count: number) => Uint8Array;

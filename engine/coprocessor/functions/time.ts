@@ -111,7 +111,7 @@ export const TIME_FUNCTIONS: Signatures = {
   ),
 
   DateFormatSig: binary("time", "bytes", "bytes", (time, format, { context }) => {
-    // Both are special cases of TiDB: the format "0", and the number 0 as a date.
+    // TiDB has two special cases: the format "0", and the number 0 as a date.
     if (format === "0") return format;
     if (isZeroTime(time) && time.fsp === 0) return null;
     return areComplete(context, time) ? formatted(context, time, format) : null;

@@ -39,7 +39,7 @@ import type { Rejection } from "./validation.ts";
 
 export interface Unit {
   readonly name: string;
-  /** Whether it counts months. All other units count microseconds. */
+  /** Whether the unit counts months. All other units count microseconds. */
   readonly inMonths: boolean;
   /** The sizes of its fields, the smallest first. */
   readonly sizes: readonly number[];

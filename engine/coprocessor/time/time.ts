@@ -36,7 +36,7 @@ export const isZeroTime = (time: Time): boolean => time.ymd === 0 && time.micros
 export const compareTime = (a: Time, b: Time): number =>
   Math.sign(a.ymd - b.ymd || a.micros - b.micros);
 
-/** The same for times that compare equal. */
+/** A key for grouping. Times that compare as equal get the same key. */
 export const timeKey = (time: Time): string => `${time.ymd}:${time.micros}`;
 
 export function formatTime(time: Time): string {

@@ -16,7 +16,7 @@ import { MvccReader, type RecordDamage } from "../read/reader.ts";
 import type { Lock } from "../record/lock.ts";
 import type { Refusal } from "../refusal.ts";
 
-/** About 32 KiB of operations. */
+/** The most locks in one chunk. Resolving that many takes about 32 KiB of operations. */
 export const LOCKS_AT_ONCE = 256;
 
 export interface Chunk {
@@ -26,15 +26,17 @@ export interface Chunk {
   readonly next: Key | undefined;
   /** A damaged record that the scan met. The request must fail. */
   readonly damage: RecordDamage | undefined;
-  /** This is set for a range deletion, which latches no keys. */
+  /** Set for a range deletion, which latches no keys. */
   readonly deletion?: Deletion;
-  /** This is set for a prewrite with a range, which latches only the first of its keys. */
+  /** Set for a prewrite with a range, which latches only the first of its keys. */
   readonly search?: RangeSearch;
 }
 
 /** How far a prewrite has come with the keys of its range. */
 export interface RangeSearch {
-  /** Where it continues, and the size of the keys so far. Absent once it has ended. */
+  /**
+   * Where the search continues, and the size of the keys so far. Absent once the search has ended.
+   */
   readonly from?: Key;
   readonly bytes?: number;
   /** Why the range cannot be deleted. */
@@ -50,7 +52,8 @@ export interface Deletion {
   /** How many write records the scan has passed without keeping them. */
   readonly dropped: number;
   /**
-   * Where the scan for them continues, if a budget has stopped it. The chunk is incomplete then.
+   * Where the scan for records to keep continues, if a budget has stopped it. The chunk is
+   * incomplete then.
    */
   readonly stoppedAt: Key | undefined;
 }

@@ -22,9 +22,9 @@ import { type OverlappedWrite, txnStatusOf } from "./txn-status.ts";
 export type MissingLockStatus =
   | { readonly type: "committed"; readonly commitTs: Timestamp }
   | { readonly type: "rolled_back" }
-  /** It had no write record, and a rollback record has now been written. */
+  /** The transaction had no write record, and a rollback record has now been written. */
   | { readonly type: "lock_not_exist" }
-  /** It had no write record, and none has been written. */
+  /** The transaction had no write record, and none has been written. */
   | { readonly type: "lock_not_exist_do_nothing" };
 
 /** What to do if the transaction has neither a lock nor a write record. */

@@ -46,7 +46,10 @@ export class OldestFirst {
     return this.seekVisibleAt(readTs);
   }
 
-  /** The same without a step below the key, where many tombstones may lie. */
+  /**
+   * As `visibleAt`, but the cursor seeks and takes no step below the key, where many tombstones may
+   * lie.
+   */
   seekVisibleAt(readTs: Timestamp): FoundDownwards {
     const versions = new Versions(this.reader, this.key, this.cursor);
     const newest = versions.newest()?.commitTs;

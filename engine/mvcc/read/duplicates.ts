@@ -15,9 +15,9 @@ export interface DuplicateScan {
   readonly from: Key;
   /** The encoded key that was seen last. */
   readonly key: Key;
-  /** Its newest put, until a second one is found. */
+  /** The newest put of `key`, until a second put is found. */
   readonly first: Version | undefined;
-  /** True if its remaining versions do not count. */
+  /** True if the remaining versions of `key` do not count. */
   readonly isComplete: boolean;
 }
 

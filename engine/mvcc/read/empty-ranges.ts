@@ -15,7 +15,7 @@ import { afterVersions, decodeKey, keyOfVersion } from "../keys.ts";
 export const MAX_EMPTY_RANGES = 1024;
 const MAX_SUSPENDED = 16;
 
-/** Its end is never empty. */
+/** A range that holds no value. Unlike other ranges, it always has an upper bound. */
 export interface EmptyRange extends KeyRange {
   /** No record in it is newer than this, and no read at or after it finds a value. */
   readonly emptyTs: Timestamp;

@@ -23,7 +23,7 @@ export interface LiveKeysOptions {
   readonly maxBytes: number;
   /** Whether values count towards `maxBytes`. */
   readonly sizesValues: boolean;
-  /** If given, it receives each encoded key. */
+  /** If this list is given, the search appends each encoded key that it finds. */
   readonly keys?: Key[];
 }
 
@@ -179,7 +179,10 @@ class KeyCopy {
     return keyFromRange(this.#bytes, 0, this.#length);
   }
 
-  /** Call it for each key of the sink, which has `shared` bytes of the one before it. */
+  /**
+   * Call for each key of the sink. `shared` is the length of the prefix that the key shares with
+   * the previous one.
+   */
   follow(shared: number): void {
     if (shared < this.#common) this.#common = shared;
   }

@@ -84,7 +84,7 @@ const SHARED_TAG = "H";
 /** The tags, in record order. */
 const FIELDS = `vftcar${LAST_CHANGE_TAG}sFgE`;
 
-/** Whether its transaction takes pessimistic locks. */
+/** Whether the lock's transaction takes pessimistic locks. */
 export const isPessimisticTransaction = (lock: Lock): boolean => lock.forUpdateTs !== 0n;
 
 export const MAX_HOLDERS = 256;

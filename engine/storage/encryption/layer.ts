@@ -57,7 +57,7 @@ export class EncryptionLayer implements DiskReader {
   readonly #layouts: Map<FileName, Layout> = new Map();
   /** The files that this layer has created. */
   readonly #streams: Map<FileName, Stream | "plain"> = new Map();
-  /** Those of them that were to be removed or renamed, and may still exist. */
+  /** The files of `#streams` that were to be removed or renamed, and may still exist. */
   readonly #leaving: Set<FileName> = new Set();
 
   constructor(disk: DiskReader, ring: KeyRing, cipher: Cipher) {

@@ -138,7 +138,7 @@ function afterEdit(
       return afterLayer(withExcised(now, purpose.excised), effects);
     case "compaction": {
       const ended = now.compactions.find(({ ticket }) => ticket === purpose.ticket)!;
-      // Its new tables, if its result was discarded.
+      // If the compaction's result was discarded, the tables that it wrote are obsolete.
       const unused = ended
         .result!.tables.map(({ number }) => number)
         .filter((number) => isOutputOf(ended, number) && !moved.has(number));

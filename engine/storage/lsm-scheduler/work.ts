@@ -92,7 +92,7 @@ function cutsOf(
   return { boundaries, exactCuts, numbers };
 }
 
-/** The owner limits how many run at once. */
+/** Starts the job of a build. The owner limits how many builds run at once. */
 export function beginBuild(
   state: StorageState,
   { ticket, file, bytes, restore }: Extract<TreeInput, { readonly type: "build" }>,
@@ -114,7 +114,7 @@ export function beginBuild(
   );
 }
 
-/** One runs at a time; others wait in the order they came. */
+/** One extraction runs at a time. The others wait in the order of their requests. */
 function beginExtraction(state: StorageState, effects: StorageEffect[]): StorageState {
   const { extractions } = state.tree;
   if (extractions.length === 0) return state;

@@ -11,7 +11,7 @@ export interface RestoreRules extends KeyRange {
   readonly raw?: { readonly encodesKeys: boolean; readonly ttlEnabled: boolean };
   /** An estimate of the size of the keys and values. */
   readonly dataBytes: number;
-  /** These limit the size of an encoded key, and of a value with two such keys. */
+  /** The limits on the size of an encoded key, and on that of a value with two such keys. */
   readonly maxKeyBytes: number;
   readonly maxPairBytes: number;
 }

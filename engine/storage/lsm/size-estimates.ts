@@ -23,7 +23,7 @@ export interface SizeEstimate {
   /** A key, or a prefix of one. */
   readonly start: Key;
   readonly end: Key;
-  /** Their size in tables without compression; for a memtable, after its flush. */
+  /** The entries' size in tables without compression; for a memtable, after its flush. */
   readonly bytes: number;
   readonly entries: number;
 }

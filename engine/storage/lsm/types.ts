@@ -54,7 +54,7 @@ export type Layer =
   | {
       readonly type: "memtable";
       readonly memtable: Memtable;
-      /** These two are those of the `freeze` input. */
+      /** `applyStates`, `removed` and `deferred` come from the `freeze` input. */
       readonly applyStates: readonly ApplyState[];
       readonly removed?: readonly RegionId[] | undefined;
       readonly deferred?: readonly Uint8Array[] | undefined;
@@ -68,7 +68,10 @@ export type Layer =
       readonly tables: readonly TableMeta[];
       readonly applyState: ApplyState;
       readonly sequence: number;
-      /** Set if they add to the region's data. Otherwise they are a snapshot, and replace it. */
+      /**
+       * Set if the tables add to the region's data. Otherwise they are a snapshot, and replace the
+       * data.
+       */
       readonly staged?: StagedTables | undefined;
       /** The range of a snapshot that was expected, to be excised. */
       readonly replaces?: KeyRange | undefined;
@@ -91,11 +94,11 @@ export type Levels = OfFamily<readonly (readonly TableMeta[])[]>;
 
 /** Totals and indexes of a level. Each edit updates them, so that nothing walks all its tables. */
 export interface LevelSum {
-  /** Total size of its tables. */
+  /** The total size of the level's tables. */
   readonly bytes: StoredBytes;
-  /** The same without compression. */
+  /** The total size of the level's tables without compression. */
   readonly dataBytes: UncompressedBytes;
-  /** Those of its tables that have range tombstones. */
+  /** The level's tables that have range tombstones. */
   readonly withRangeTombstones: readonly TableMeta[];
   readonly byNumber: IdMap<TableMeta>;
   /** In levels 1 to 5: the tables that overlap nothing in the next level, ascending. */
@@ -132,7 +135,7 @@ export interface JobCommon {
   readonly sliceBytes: number;
   /** Write rate limit; 0 for none. The driver enforces it by pausing between slices. */
   readonly bytesPerSecond: number;
-  /** Whether its tables get a summary. */
+  /** Whether the job's tables get a summary. */
   readonly summarizes?: boolean;
   /** Ascending region boundaries. An output table ends at one unless it is still small. */
   readonly boundaries?: readonly Key[];
@@ -209,7 +212,7 @@ export interface BuildJob extends JobCommon {
   readonly type: "build";
   readonly file: number;
   readonly bytes: number;
-  /** Set if it holds data files of a backup. The owner's code then runs the job. */
+  /** Set if the staging file holds data files of a backup. The owner's code then runs the job. */
   readonly restore?: RestoreRules;
 }
 
@@ -247,7 +250,10 @@ export type TreeInput =
   | {
       readonly type: "freeze";
       readonly applyStates: readonly ApplyState[];
-      /** If it is given, the manifest forgets only these, and keeps all that are not listed. */
+      /**
+       * If this list is given, the manifest forgets only its regions, and keeps those that
+       * `applyStates` omits.
+       */
       readonly removed?: readonly RegionId[];
       readonly boundaries?: readonly Key[];
       /** Opaque writes that the apply states count, and the data still lacks. */
@@ -336,7 +342,7 @@ export type TreeInput =
 
 /** The effects of the LSM tree. Part of `StorageEffect`. */
 export type TreeEffect =
-  /** Run it; then input `job_done` or `job_failed`. */
+  /** The owner must run the job, and then send the input `job_done` or `job_failed`. */
   | { readonly type: "job"; readonly ticket: Ticket; readonly job: Job }
   /** These apply states are durable: the log may be compacted up to them. */
   | {
@@ -350,7 +356,9 @@ export type TreeEffect =
       readonly ticket: Ticket;
       readonly applyState: ApplyState;
       readonly tables: readonly TableMeta[];
-      /** Set if they were not written. Its inputs are kept until the release. */
+      /**
+       * Set if the tables were not written. The job's input tables are then kept until the release.
+       */
       readonly source?: ExtractJob;
     }
   | { readonly type: "extract_failed"; readonly ticket: Ticket; readonly failure: JobFailure }
@@ -363,7 +371,7 @@ export type TreeEffect =
     }
   | { readonly type: "staged"; readonly staged: StagedTables }
   | { readonly type: "files_written"; readonly ticket: Ticket }
-  /** They were not begun when their tables were discarded. */
+  /** The request's writes had not begun when their tables were discarded. */
   | { readonly type: "files_dropped"; readonly ticket: Ticket }
   | {
       readonly type: "files_failed";

@@ -36,13 +36,13 @@ export class Workspace {
     return this.getAbove(this.findBelow(this.tables, cf, key), cf, key);
   }
 
-  /** The subrange of `get` that reads tables. The result stays valid while the memtable changes. */
+  /** The part of `get` that reads tables. The result stays valid while the memtable changes. */
   findBelow(tables: TableReader, cf: ColumnFamily, key: Key): Entry | undefined {
     const { stack } = this;
     return this.inMemtable(cf, key) === undefined ? findOlder(stack, tables, cf, key) : undefined;
   }
 
-  /** The rest of `get`. */
+  /** The part of `get` that reads the memtable. `below` is the result of `findBelow`. */
   getAbove(below: Entry | undefined, cf: ColumnFamily, key: Key): Uint8Array | undefined {
     const entry = this.inMemtable(cf, key) ?? below;
     return entry === TOMBSTONE ? undefined : entry;

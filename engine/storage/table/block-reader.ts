@@ -42,7 +42,7 @@ export class Block implements Resident {
   place = -1;
   /** The cost of copying the block or its values for readers so far; see `SHARED_FROM`. */
   copies = 0;
-  /** While it is cached: the list that has it at `ordinal`. */
+  /** While the block is cached: the list that holds the block at index `ordinal`. */
   siblings: (Block | undefined)[] | undefined = undefined;
   /** Cached from `bytes` at the first `view`, because their getters call into the V8 runtime. */
   private buffer: ArrayBufferLike | undefined = undefined;
@@ -233,7 +233,7 @@ export class Group {
     return this.places[STRIDE * i + VALUE_START]!;
   }
 
-  /** Where it ends; -1 for a tombstone. */
+  /** Where the value of entry `i` ends; -1 for a tombstone. */
   valueEnd(i: number): number {
     return this.places[STRIDE * i + VALUE_END]!;
   }
@@ -299,7 +299,7 @@ export class Group {
     let matched = 0;
     for (let i = 0; i < this.count; i++) {
       const shared = places[STRIDE * i + SHARED]!;
-      // This is the same test as in `Block.find`.
+      // `Block.find` makes the same test.
       if (shared < matched) return i;
       if (shared > matched) continue;
       head.keyStart = places[STRIDE * i + KEY_START]!;

@@ -66,11 +66,11 @@ export class TableCache {
   rebuilt: RebuiltIndexes | undefined = undefined;
   /** The disk under the cache. Also used for uncached reads of whole files. */
   readonly disk: DiskReader;
-  /** The same, for readers that must not block. */
+  /** Access to that disk for readers that must not block. */
   readonly reads: DiskReads;
   /** Whether the last failed read of a table or block is merely pending. */
   isPending = false;
-  /** What it lends is valid until the running attempt ends. */
+  /** Lends read-ahead buffers, which are valid until the running attempt ends. */
   readonly aheads: ReadAheads = new ReadAheads();
   readonly hash: KeyHash = new KeyHash();
   private readonly capacityBytes: number;

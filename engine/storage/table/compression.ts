@@ -8,7 +8,7 @@ export interface CompressionConfig {
   readonly table: TableOptions;
   /** Tables of this level and those below are compressed; 7 for none. */
   readonly compressFrom: number;
-  /** Those of the last level are compressed in any case. */
+  /** Whether the tables of the last level are compressed, whatever `compressFrom` says. */
   readonly compressesLast: boolean;
 }
 

@@ -15,7 +15,7 @@ export interface BlockSource {
   readonly isPending?: boolean;
   /** Enters the partition of `key`, or the last without a key. Undefined if the read fails. */
   index(key: Key | undefined): TableIndex | undefined;
-  /** The same for the next or previous partition. Undefined too where there is none. */
+  /** Enters the next or previous partition. Undefined if there is none, or if the read fails. */
   neighbour(step: 1 | -1): TableIndex | undefined;
   /** Undefined if the read fails. */
   block(ordinal: number): Block | undefined;

@@ -11,7 +11,7 @@ export interface Resident {
   readonly weight: number;
   /** How often the hand will skip it. Set on a cache hit. */
   chances: number;
-  /** Its place on the ring, or -1. Only the ring writes it. */
+  /** The resident's place on the ring, or -1. Only the ring writes this field. */
   place: number;
 }
 

@@ -197,7 +197,7 @@ class IndexEntry {
     return this.shared >= 0 && unshared >= 0 && this.blockSize >= 0;
   }
 
-  /** -1 if it is malformed. Nearly all have one or two bytes. */
+  /** Reads a varint; -1 if it is malformed. Nearly all varints here have one or two bytes. */
   private number(): number {
     const { bytes, start } = this;
     if (start + 1 < bytes.length) {

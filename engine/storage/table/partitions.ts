@@ -17,7 +17,10 @@ import { decodeIndex, type TableIndex } from "./index-block.ts";
 
 export interface Partition {
   readonly index: TableIndex;
-  /** Its first `filterSize` bytes; undefined without one. */
+  /**
+   * The partition's filter is the first `filterSize` bytes of this array; undefined without a
+   * filter.
+   */
   readonly filter: Uint8Array | undefined;
   readonly filterSize: number;
 }

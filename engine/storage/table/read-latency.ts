@@ -13,7 +13,9 @@ const LONGEST_US = 1000;
 const COPIED_BYTES_PER_US = 2048;
 /** An asynchronous read that took longer was certainly slow. Its time includes two thread hops. */
 const SLOW_ASYNC_US = 150;
-/** Such a read counts this much towards the next probe, and any other counts 1. */
+/**
+ * A read slower than `SLOW_ASYNC_US` counts this much towards the next probe. Any other counts 1.
+ */
 const SLOW_READ_WEIGHT = 1 / 64;
 /** Reads between two probes. The interval doubles with each probe that finds the disk slow. */
 const FIRST_PROBE_READS = 64;

@@ -27,7 +27,7 @@ export class ReadAhead implements Buffers {
     this.readBytes = bytesAtOnce;
   }
 
-  /** It has grown for a large value. */
+  /** Whether the buffers have grown far beyond their usual size to hold a large value. */
   get isOversized(): boolean {
     return this.bytes.length + this.decompressed.length > 4 * AHEAD_BYTES;
   }

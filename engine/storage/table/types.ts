@@ -71,7 +71,10 @@ export const NEVER: bigint = 2n ** 64n - 1n;
 export interface TableSummary extends ValueSummary {
   /** The size that the file would have without compression. */
   readonly dataSize: UncompressedBytes;
-  /** It is not compressed, and its samples show that it would shrink (`compression.ts`). */
+  /**
+   * Whether the table is not compressed, and its samples show that it would shrink
+   * (`compression.ts`).
+   */
   readonly isCompressible: boolean;
 }
 

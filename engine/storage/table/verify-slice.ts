@@ -13,7 +13,7 @@ import type { TableDamage, TableMeta } from "./types.ts";
 
 export interface TablePosition {
   readonly meta: TableMeta;
-  /** Absent until its index has been read. */
+  /** Absent until the table's index has been read. */
   readonly table?: OpenTable;
   readonly partition: number;
   readonly block: number;

@@ -18,7 +18,7 @@ export interface Extent {
   readonly end: number;
   /** How many extents of a sequential read came before it; negative if that read descends. */
   readonly sequence: number;
-  /** That of the reader that has requested it. */
+  /** The cause of the reader that has requested the extent. */
   readonly cause: Cause;
 }
 

@@ -36,7 +36,10 @@ export interface Summarizer {
 /** What successive writers share. One writer at a time may use it. */
 export class WriterBuffers extends BlockBuffers {
   readonly builder: BlockBuilder;
-  /** It grows to a megabyte, and would survive young-generation GCs. */
+  /**
+   * Writers share the filter's builder, because it grows to a megabyte and would survive
+   * young-generation GCs.
+   */
   readonly filter: FilterBuilder | undefined;
   readonly entry: EntryBytes = new EntryBytes();
 
@@ -51,7 +54,7 @@ export interface WriterResources {
   readonly buffers?: WriterBuffers;
   /** For tables that are sent to another store. Local reads rely on the checksums of blocks. */
   readonly crc32?: Crc32 | undefined;
-  /** Without it the table gets no summary. */
+  /** Without a summarizer the table gets no summary. */
   readonly summarizer?: Summarizer | undefined;
 }
 

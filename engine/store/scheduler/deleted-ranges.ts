@@ -15,7 +15,10 @@ export interface LedRegion {
   readonly version: number;
 }
 
-/** Its deletion is proposed, and nothing has been written to it since. Its end is never empty. */
+/**
+ * A range whose deletion is proposed, and to which nothing has been written since. The range always
+ * has an upper bound.
+ */
 interface DeletedRange extends KeyRange, LedRegion {}
 
 /** The oldest first. */

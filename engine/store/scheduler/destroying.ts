@@ -43,7 +43,10 @@ import { CHECKING, objectionToDeletion } from "./other-kind.ts";
 const TIMEOUT_MS = 10_000;
 /** The pause before the next attempt is as long as the call has lasted, up to this. */
 const MAX_PAUSE_MS = 2000;
-/** The same while a region is searched for raw keys, which each attempt takes a step further. */
+/**
+ * The limit of that pause while a region is searched for raw keys. Each attempt takes the search a
+ * step further.
+ */
 const CHECK_PAUSE_MS = 100;
 /** The store's own tickets lie above those of any driver, and below those of import batches. */
 const FIRST_OWN_TICKET = 2 ** 51;

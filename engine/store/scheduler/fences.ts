@@ -8,9 +8,15 @@ import { WriteFence } from "../../protocol/gen/errorpb.ts";
 export const MAX_WRITERS = 65_536;
 /** In one request. A write gains one only when its region changes after a lost attempt. */
 export const MAX_LOST_ATTEMPTS = 256;
-/** An attempt with an older time would be forgotten early. */
+/**
+ * How far an attempt's time may lag behind the leader's. The region's record would forget an older
+ * attempt early.
+ */
 const MAX_LAG_US = 60_000_000;
-/** Leaves clients room to count on, whatever times others have sent. */
+/**
+ * The greatest time that a leader tells its clients. A client counts upwards from that time, and
+ * stays within the safe integers whatever times other clients have sent.
+ */
 const MAX_TIME_US = 2 ** 52;
 
 export interface Fences {

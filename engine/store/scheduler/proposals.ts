@@ -25,7 +25,10 @@ import { type RawWriteMethod, writeReply } from "../../raw/request.ts";
 import { rawSeconds, rawTimeMs } from "../timestamps/raw-clock.ts";
 import { MIXED_RANGE, objectionToRaw, undecided } from "./other-kind.ts";
 
-/** Each reads a slice in a step. The client of a further one repeats its call. */
+/**
+ * The limit on the deletions that go key by key, each of which reads one slice in a step. The
+ * client of a further deletion must repeat its call.
+ */
 const MAX_RAW_DELETIONS = 64;
 
 export function submitBatches(turn: SchedulerTurn): void {
@@ -90,7 +93,10 @@ export function proposeRawWrites(
   if (proposer !== undefined) limitRecord(turn, proposer);
 }
 
-/** If not, this also answers the write, or leaves it to `raw-deletions.ts`. */
+/**
+ * Whether the raw write leaves transactional data alone. If not, this function also answers the
+ * write, or leaves it to `raw-deletions.ts`.
+ */
 export function sparesTransactions(
   turn: SchedulerTurn,
   replica: Replica,

@@ -70,7 +70,10 @@ export function noteEmptied(
 const isSearched = ({ search }: Chunk): boolean =>
   search !== undefined && search.from === undefined;
 
-/** What the search cannot see. It counts only if the primary shows that this is no repeat. */
+/**
+ * Refuses the prewrite for a reason that the search of the stored keys cannot see. The refusal
+ * counts only if the primary key shows that the request is not a repeat.
+ */
 function refusalOf(turn: SchedulerTurn, { region }: Replica, range: KeyRange): Refusal | undefined {
   if (!allows(turn.level, "range_calls"))
     return { type: "invalid_request", detail: "a prewrite with a range needs feature level 12" };

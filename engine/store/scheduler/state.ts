@@ -48,7 +48,7 @@ export interface RawDeletion {
 
 interface PendingDeletion extends KeyRange {
   readonly ticket: Ticket;
-  /** The writes that wait for it, in order of arrival. */
+  /** The writes that wait for this deletion, in order of arrival. */
   readonly waiting: readonly Ticket[];
 }
 
@@ -83,11 +83,11 @@ export interface Running {
   readonly gate: "close" | "open" | undefined;
   /** The answer was given when the entry was proposed. */
   readonly answered: boolean;
-  /** Monotonic time up to which it may wait for locks; undefined before it has met one. */
+  /** Monotonic time up to which the write may wait for locks; undefined before it has met one. */
   readonly waitsUntil: number | undefined;
-  /** Monotonic time after which it is no longer evaluated. */
+  /** Monotonic time after which the write is no longer evaluated. */
   readonly deadlineAt: number;
-  /** Where the search for its next chunk continues. */
+  /** Where the search for the next chunk continues. */
   readonly from: Key | undefined;
   /** Progress of an interrupted evaluation; see `readForWrite`. */
   readonly skipped:

@@ -22,7 +22,7 @@ export interface Merge {
   readonly toLevel: number;
   /** Newest first. */
   readonly runs: readonly (readonly TableMeta[])[];
-  /** The same tables and their levels. */
+  /** The tables of `runs`, each with its level. */
   readonly leaving: readonly Leaving[];
   readonly hull: KeyRange;
   readonly bottom: boolean;

@@ -25,7 +25,7 @@ export const LAST: number = LEVELS - 1;
 const IDLE_TABLES = 4;
 /** An idle compaction takes a run of at most this many times the input so far. */
 const IDLE_GROWTH = 8;
-/** The same for the further runs of a due compaction. */
+/** A due compaction takes a further run of at most this many times the input so far. */
 const MAX_GROWTH = 8;
 const SIZED_TABLES = 256;
 

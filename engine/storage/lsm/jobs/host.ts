@@ -4,7 +4,7 @@ import type { ColumnFamily } from "../../types.ts";
 import type { GarbageFilter } from "../compaction/filter.ts";
 
 export interface JobHost {
-  /** Without it, compactions keep all versions. */
+  /** Without this filter, compactions keep all versions. */
   readonly garbage?: GarbageFilter;
   /** Called for each table. Without it, tables get no summary. */
   readonly summarizer?: (cf: ColumnFamily) => Summarizer;

@@ -139,7 +139,10 @@ function* merge(
   return undefined;
 }
 
-/** The inputs for runs that are given newest first. Each hides `covered` and what newer delete. */
+/**
+ * The inputs for runs that are given newest first. Each input hides the ranges in `covered`, and
+ * those under the range tombstones of newer runs.
+ */
 function inputsOf(
   runs: readonly Run[],
   tables: TableCache,

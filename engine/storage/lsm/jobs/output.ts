@@ -20,7 +20,10 @@ import type { Job } from "../types.ts";
 import { dataSizeOf } from "../version.ts";
 import type { JobHost } from "./host.ts";
 
-/** A table ends at a region boundary if this fraction of a table lies behind the previous one. */
+/**
+ * A table ends at a region boundary only if this fraction of a full table has been written since
+ * the last boundary that ended one.
+ */
 export const BOUNDARY_FRACTION: number = 1 / 8;
 
 /** A key at which a table may end. Only an `exact` one ends a table that has no entry behind it. */

@@ -89,7 +89,10 @@ export interface ManifestEdit {
   readonly pointers: readonly Pointer[];
   /** All staged tables, if they change. */
   readonly staged?: readonly StagedTables[];
-  /** The same for these lists. */
+  /**
+   * Like `staged`, each of the next three fields is present only if it changes, and then replaces
+   * the old value.
+   */
   readonly unreadable?: readonly number[];
   readonly deferred?: readonly Uint8Array[];
   readonly verification?: Verification;

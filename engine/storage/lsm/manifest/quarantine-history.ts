@@ -16,7 +16,10 @@ export interface QuarantineHistory {
   readonly compacted: readonly KeyRange[];
 }
 
-/** That of a manifest's first edit, which sums up the edits of earlier files. */
+/**
+ * The history after a manifest's first edit. That edit sums up the edits of earlier files, so any
+ * range may have been compacted.
+ */
 export const UNKNOWN_HISTORY: QuarantineHistory = {
   applyStates: tree.empty(),
   compacted: [EVERYWHERE],

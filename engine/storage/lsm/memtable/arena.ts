@@ -170,7 +170,7 @@ function refill(arena: Arena, atLeast: number): void {
   arena.used = 0;
 }
 
-/** Returns its index. */
+/** Returns the index of the new chunk. */
 function addChunk({ chunks, buffers, words }: Arena, size: number): number {
   const chunk = new Uint8Array(size);
   buffers.push(chunk.buffer);

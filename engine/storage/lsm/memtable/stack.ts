@@ -22,7 +22,7 @@ import { versionOf } from "../version.ts";
 export interface TableReader {
   /** The table's entry for `key`. Ignores range tombstones. */
   get(table: TableMeta, key: Key): Entry | undefined;
-  /** The same for the first entry from `key` on. */
+  /** The table's first entry from `key` on, with its key. Ignores range tombstones. */
   ceiling(table: TableMeta, key: Key): readonly [Key, Entry] | undefined;
   /** An unpositioned cursor over all entries. */
   cursor(table: TableMeta): EntryCursor;

@@ -15,7 +15,7 @@ import { stackView } from "./view.ts";
 
 const CACHE_BYTES = 16 << 20;
 
-/** Its cursors move only forward. */
+/** A view that skips unreadable blocks. The view's cursors move only forward. */
 export function skippingView(
   stack: Stack,
   disk: DiskReader,
