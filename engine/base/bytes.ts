@@ -126,14 +126,8 @@ export function concatBytes(chunks: readonly Uint8Array[]): Uint8Array {
 }
 
 /** `bytes` as lower-case hexadecimal, for messages to people. */
-export function hex(bytes: Uint8Array | Key): string {
-  let text = "";
-  for (let i = 0; i < bytes.length; i++) {
-    const byte = typeof bytes === "string" ? bytes.charCodeAt(i) : bytes[i]!;
-    text += byte.toString(16).padStart(2, "0");
-  }
-  return text;
-}
+export const hex = (bytes: Uint8Array | Key): string =>
+  (typeof bytes === "string" ? keyToBytes(bytes) : bytes).toHex();
 
 /** Printable letters as they are, all other bytes as `\xNN`, as TiKV's tools print keys. */
 export function escaped(bytes: Uint8Array | Key): string {

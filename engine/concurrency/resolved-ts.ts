@@ -71,8 +71,10 @@ type Abandoned = Map<string, { readonly info: LockInfo; readonly keys: Set<Key> 
 function addAbandoned(found: Abandoned, lock: Lock, user: Key | undefined): void {
   const name = `${lock.startTs} ${lock.primary}`;
   if (user === undefined || (!found.has(name) && found.size >= MAX_ABANDONED)) return;
-  const commit = found.get(name) ?? { info: lockInfoOf(lock, user), keys: new Set() };
-  found.set(name, commit);
+  const commit = found.getOrInsertComputed(name, () => ({
+    info: lockInfoOf(lock, user),
+    keys: new Set(),
+  }));
   for (const key of [user, ...(lock.secondaries ?? [])])
     if (key !== commit.info.key) commit.keys.add(key);
 }

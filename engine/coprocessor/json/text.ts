@@ -2,6 +2,7 @@
  * JSON text, as UTF-8 in one-byte strings. `JSON.parse` checks the syntax and reads strings, but
  * cannot build the document: it loses 64-bit integers and the difference between 1 and 1.0.
  */
+import { type Key, keyToBytes } from "../../base/bytes.ts";
 import type { EvalBudget } from "../evaluation/budget.ts";
 import { bytesOf, textOf } from "../text/utf8.ts";
 import { formatDuration, MAX_FSP } from "../time/duration.ts";
@@ -44,7 +45,6 @@ const ESCAPED_SEPARATORS: Readonly<Record<Bytes, string>> = {
   "\xe2\x80\xa8": "\\u2028",
   "\xe2\x80\xa9": "\\u2029",
 };
-const BASE64 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 export function isValidJson(text: Bytes): boolean {
   try {
@@ -143,10 +143,4 @@ const quote = (text: Bytes): Bytes =>
     found.length === 1 ? "\\ufffd" : (ESCAPED_SEPARATORS[found] ?? found),
   );
 
-const base64 = (bytes: Bytes): string =>
-  bytes.replace(/.{1,3}/gs, (group) => {
-    const bits = (group.charCodeAt(0) << 16) | (group.charCodeAt(1) << 8) | group.charCodeAt(2);
-    return [18, 12, 6, 0]
-      .map((shift, i) => (i > group.length ? "=" : BASE64.charAt((bits >> shift) & 63)))
-      .join("");
-  });
+const base64 = (bytes: Bytes): string => keyToBytes(bytes as Key).toBase64();

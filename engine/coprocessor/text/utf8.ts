@@ -1,4 +1,5 @@
 /** UTF-8 in byte strings. As in TiDB, each byte of an invalid sequence is one character, U+FFFD. */
+import { hex, type Key } from "../../base/bytes.ts";
 import type { Bytes } from "../types/value.ts";
 
 export const REPLACEMENT = 0xfffd;
@@ -123,8 +124,4 @@ export function trimWhiteSpace(s: Bytes): Bytes {
   return s.slice(start, end);
 }
 
-export function upperHex(s: Bytes): Bytes {
-  const result = new TextBuilder();
-  for (let i = 0; i < s.length; i++) result.append(s.charCodeAt(i).toString(16).padStart(2, "0"));
-  return result.finish().toUpperCase();
-}
+export const upperHex = (s: Bytes): Bytes => hex(s as Key).toUpperCase();

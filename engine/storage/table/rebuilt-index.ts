@@ -46,8 +46,7 @@ export function rebuiltIndexes(): RebuiltIndexes {
   const found = new Map<string, Sections | undefined>();
   const scan = (disk: TableReader, span: Span): Sections | undefined => {
     const key = [span.meta.number, span.seed, span.from, span.to].join();
-    if (!found.has(key)) found.set(key, scanBlocks(disk, span));
-    return found.get(key);
+    return found.getOrInsertComputed(key, () => scanBlocks(disk, span));
   };
   return {
     sections(disk, meta) {

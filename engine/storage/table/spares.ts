@@ -31,9 +31,7 @@ export class Spares {
     assert(length === array.buffer.byteLength, "only whole buffers are recycled");
     if (length % GRAIN !== 0 || length > LARGEST || this.bytes + length > KEPT_BYTES) return;
     this.bytes += length;
-    const same = this.bySize.get(length);
-    if (same === undefined) this.bySize.set(length, [array]);
-    else same.push(array);
+    this.bySize.getOrInsert(length, []).push(array);
   }
 }
 

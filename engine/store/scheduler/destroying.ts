@@ -96,9 +96,8 @@ function attempt(
     else if (store === undefined) {
       problem = `region ${replica.region.id} has no leader, or its leader is quarantined`;
     } else {
-      const regions = byLeader.get(store) ?? [];
+      const regions = byLeader.getOrInsert(store, []);
       regions.push({ region: regionId(replica), version: epochOf(replica.region).version });
-      byLeader.set(store, regions);
     }
   }
   for (const [to, regions] of byLeader) {

@@ -34,7 +34,5 @@ function startWrite(turn: SchedulerTurn, write: IncomingWrite, deadlineAt: numbe
     return;
   }
   turn.staged.writes ??= new Map();
-  const list = turn.staged.writes.get(write.region);
-  if (list === undefined) turn.staged.writes.set(write.region, [write.proposal]);
-  else list.push(write.proposal);
+  turn.staged.writes.getOrInsert(write.region, []).push(write.proposal);
 }
