@@ -4,7 +4,6 @@
  * continues where the last one ended.
  */
 import { unreachable } from "../../base/assert.ts";
-import type { Ticket } from "../../base/ids.ts";
 import { Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import type { MvccWrite } from "../../mvcc/calls.ts";
 import { stageOfFlashback } from "../../mvcc/command/flashback.ts";
@@ -16,11 +15,13 @@ import type { TikvReply } from "../../protocol/services.ts";
 import { encodeEntry } from "../../region/command.ts";
 import { epochOf } from "../../region/descriptor.ts";
 import { propose } from "../../region/drive.ts";
-import { flashbackNotPrepared, type RegionError } from "../../region/errors.ts";
+import { flashbackNotPrepared, type RegionError, regionNotFound } from "../../region/errors.ts";
 import { isClosedFor } from "../../region/flashback.ts";
 import type { Replica } from "../../region/replica.ts";
 import type { KvView } from "../../storage/view.ts";
-import type { SchedulerTurn } from "./turn.ts";
+import { confirm, end, endWith } from "./running.ts";
+import type { Running } from "./state.ts";
+import { type SchedulerTurn, setRunning } from "./turn.ts";
 
 export type FlashbackCall = Extract<
   MvccWrite,
@@ -70,29 +71,42 @@ export const isFlashedBack = (call: MvccWrite, response: TikvReply): call is Fla
   response.method === "KvFlashbackToVersion" &&
   response.response.error === "";
 
-export function doneReply({ method }: FlashbackCall): TikvReply {
+function doneReply({ method }: FlashbackCall): TikvReply {
   return method === "KvFlashbackToVersion"
     ? { method, response: FlashbackToVersionResponse.make() }
     : { method, response: PrepareFlashbackToVersionResponse.make() };
 }
 
 /** Proposes the entry that closes the region for `call`, or opens it again. */
-export function proposeGate(
+export function passGate(
   turn: SchedulerTurn,
+  running: Running,
   replica: Replica,
-  ticket: Ticket,
   call: FlashbackCall,
   gate: "close" | "open",
 ): void {
+  setRunning(turn, { ...running, gate });
   const startTs = gate === "close" ? Timestamp(call.request.startTs) : ZERO_TIMESTAMP;
   const { version } = epochOf(replica.region);
   const data = encodeEntry({ type: "flashback", version, startTs }, turn.wire);
-  const caller = { ticket, method: call.method, commands: 0 };
+  const caller = { ticket: running.ticket, method: call.method, commands: 0 };
   propose(turn, replica, [{ data, callers: [caller] }]);
 }
 
+/** Continues a flashback whose entry has closed the region, or has opened it again. */
+export function onGatePassed(turn: SchedulerTurn, running: Running, call: FlashbackCall): void {
+  const replica = turn.replicas.get(running.region);
+  if (running.gate === "open") end(turn, running, doneReply(call));
+  else if (replica === undefined) endWith(turn, running, regionNotFound(running.region));
+  else {
+    const closed: Running = { ...running, call: readdress(call, replica), gate: undefined };
+    setRunning(turn, closed);
+    confirm(turn, closed);
+  }
+}
+
 /** Updates the request's epoch, because closing the region raises its version. */
-export function readdress<Call extends FlashbackCall>(call: Call, { region }: Replica): Call {
+function readdress<Call extends FlashbackCall>(call: Call, { region }: Replica): Call {
   const context = call.request.context;
   if (context === undefined) return call;
   const { regionEpoch } = region;

@@ -41,12 +41,11 @@ import { awaitDeletion, findDeletedChunk, noteDeletedChunk } from "./deleting.ts
 import { expireDestructions, onDestroyed } from "./destroying.ts";
 import {
   admitFlashback,
-  doneReply,
   type FlashbackCall,
   isFlashback,
   isFlashedBack,
-  proposeGate,
-  readdress,
+  onGatePassed,
+  passGate,
 } from "./flashback.ts";
 import { onIngestSettled, rejectionByIngestion } from "./ingesting.ts";
 import { isInside, MAX_ENTRY_BYTES, refuseInvalid, takesNewData } from "../admission/keys.ts";
@@ -226,29 +225,6 @@ function beginFlashback(
       return;
     default:
       unreachable(admission);
-  }
-}
-
-function passGate(
-  turn: SchedulerTurn,
-  running: Running,
-  replica: Replica,
-  call: FlashbackCall,
-  gate: "close" | "open",
-): void {
-  setRunning(turn, { ...running, gate });
-  proposeGate(turn, replica, running.ticket, call, gate);
-}
-
-/** The region is closed for the flashback, or open again. */
-function onGatePassed(turn: SchedulerTurn, running: Running, call: FlashbackCall): void {
-  const replica = turn.replicas.get(running.region);
-  if (running.gate === "open") end(turn, running, doneReply(call));
-  else if (replica === undefined) endWith(turn, running, regionNotFound(running.region));
-  else {
-    const closed: Running = { ...running, call: readdress(call, replica), gate: undefined };
-    setRunning(turn, closed);
-    confirm(turn, closed);
   }
 }
 
