@@ -1,11 +1,12 @@
 /** Collects the writes of one command, and the locks that it releases or holds in memory. */
+import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
 import type { Timestamp } from "../base/timestamp.ts";
 import type { Traits } from "../protocol/clients.ts";
 import type { LockInfo } from "../protocol/gen/kvrpcpb.ts";
 import type { KvOperation } from "../storage/types.ts";
 import type { MemoryLock, ReleasedLock } from "./evaluation.ts";
-import { VersionKeys } from "./keys.ts";
+import { GROUP_BYTES, VersionKeys } from "./keys.ts";
 import { FieldWriter } from "./record/fields.ts";
 import {
   type Lock,
@@ -34,6 +35,11 @@ export class Draft {
   private readonly commitKeys: VersionKeys = new VersionKeys();
 
   putLock(key: Key, lock: Lock): void {
+    assert(key.length % GROUP_BYTES === 0, "a lock is stored under an encoded key");
+    assert(
+      lock.sharedWith === undefined || lock.type === "lock" || lock.type === "pessimistic",
+      "the holder of a shared lock changes no value",
+    );
     const value = encodeLockWith(this.records, lock);
     this.operations.push({ type: "put", cf: "lock", key, value });
   }
@@ -53,6 +59,10 @@ export class Draft {
     const holders: readonly Lock[] = earlier?.remaining ?? holdersOf(lock);
     const remaining = holders.filter((holder) => holder.startTs !== startTs);
     const at: number = earlier?.at ?? this.operations.length;
+    assert(
+      earlier === undefined || this.operations[at]?.cf === "lock",
+      "a shared lock replaces its own operation",
+    );
     this.shrunk.set(key, { remaining, at });
     const [first, ...sharedWith] = remaining;
     this.operations[at] =
@@ -64,6 +74,7 @@ export class Draft {
   }
 
   putWrite(key: Key, commitTs: Timestamp, write: Write): void {
+    assert(key.length % GROUP_BYTES === 0, "a version is stored under an encoded key");
     const value = encodeWriteWith(this.records, write);
     const stored = this.commitKeys.of(key, commitTs);
     this.operations.push({ type: "put", cf: "write", key: stored, value });

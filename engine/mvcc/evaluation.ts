@@ -90,6 +90,14 @@ function drafted<Response>(draft: Draft, response: Response): Evaluation<Respons
     draft.blockedBy === undefined || draft.operations.length === 0,
     "a blocked command writes nothing",
   );
+  assert(
+    draft.released.length === 0 || draft.operations.length > 0,
+    "a lock is released by an operation",
+  );
+  assert(
+    draft.memoryLocks.length <= draft.operations.length,
+    "each lock in memory stands for an operation",
+  );
   return {
     operations: draft.operations,
     response,

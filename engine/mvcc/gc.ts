@@ -6,6 +6,7 @@
  * records there concern only transactions that started before the safe point, which have all ended.
  * The exception is a rollback exactly at the safe point (`isNeededRollback`).
  */
+import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../base/timestamp.ts";
 import type { KvOperation } from "../storage/types.ts";
@@ -95,6 +96,7 @@ export function collectGarbage(
   safePoint: Timestamp,
   limit: number,
 ): Collected {
+  assert(limit > 0, "each round of a collection makes progress");
   const reader = new MvccReader(view);
   const draft = new Draft();
   const filter = new GcFilter(safePoint);
@@ -107,6 +109,7 @@ export function collectGarbage(
   for (; version !== undefined && dropped < limit; version = versions.older()) {
     found += 1;
     const decision = filter.decide(version.commitTs, version.write);
+    assert(decision !== "drop_last" || last === undefined, "GC drops one version of a key last");
     if (decision === "keep") ({ expiresAtMs } = version.write);
     else if (decision === "drop_last") last = version;
     else {
@@ -117,6 +120,7 @@ export function collectGarbage(
   const complete = version === undefined;
   let collectedTs = ZERO_TIMESTAMP;
   if (complete && last !== undefined) {
+    assert(filter.isOlder, "the version that goes last hides all older ones");
     drop(draft, key, last);
     dropped += 1;
     collectedTs = isExpiredAt(last.write, safePoint)

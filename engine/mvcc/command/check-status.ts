@@ -3,6 +3,7 @@
  * lock has expired. A client calls this before it resolves a lock, so a status of committed or
  * rolled back must be final.
  */
+import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import {
   MAX_TIMESTAMP,
@@ -133,6 +134,7 @@ function ofLock(
   lock: Lock,
   traits: Traits,
 ): Outcome<Status> {
+  assert(lock.startTs === request.lockTs, "a transaction's status is read from its own lock");
   const { primaryKey, resolvingPessimisticLock } = request;
   const isPessimistic = lock.type === "pessimistic";
   const verifies = request.verifyIsPrimary || (traits.cleansUpUnchecked && !isPessimistic);
@@ -189,6 +191,10 @@ function ofPessimistic(
 }
 
 function ofPrewritten(work: Work, request: CheckTxnStatusRequest, lock: Lock): Status | undefined {
+  assert(
+    lock.secondaries === undefined || request.forceSyncCommit,
+    "the primary key alone does not decide an asynchronous commit",
+  );
   if (!isExpired(lock, Timestamp(request.currentTs))) return undefined;
   rollbackLock(work, request.primaryKey, lock, true);
   return { type: "ttl_expired" };
@@ -196,6 +202,10 @@ function ofPrewritten(work: Work, request: CheckTxnStatusRequest, lock: Lock): S
 
 /** Pushes the lock's `min_commit_ts` above the caller's start ts, if the lock allows it. */
 function push({ draft }: Work, request: CheckTxnStatusRequest, lock: Lock): Status {
+  assert(
+    lock.secondaries === undefined || request.forceSyncCommit,
+    "the lock of an async commit is not pushed",
+  );
   const callerStartTs = Timestamp(request.callerStartTs);
   // A read at `MAX_TIMESTAMP` is ordered before any uncommitted transaction, without a push.
   if (callerStartTs === MAX_TIMESTAMP) return { type: "uncommitted", lock, pushed: true };
@@ -205,6 +215,7 @@ function push({ draft }: Work, request: CheckTxnStatusRequest, lock: Lock): Stat
     const currentTs = Timestamp(request.currentTs);
     const minCommitTs = maxTimestamp(nextTimestamp(callerStartTs), currentTs);
     pushed = { ...lock, minCommitTs };
+    assert(minCommitTs > lock.minCommitTs, "a push raises min_commit_ts");
     draft.putLock(encodeKey(request.primaryKey), pushed);
   }
   const isAbove = callerStartTs !== ZERO_TIMESTAMP && pushed.minCommitTs > callerStartTs;

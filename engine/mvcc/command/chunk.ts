@@ -3,6 +3,7 @@
  * keys is one chunk. A request without keys applies to all locks of its transactions in the region,
  * which are scanned and processed in batches.
  */
+import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import { keyAfter } from "../../base/bytes.ts";
 import { intersecting } from "../../base/range-set.ts";
@@ -86,6 +87,7 @@ export function lockedChunk(
     keys.push(key);
     locks += 1 + (lock.sharedWith?.length ?? 0);
   }
+  assert(keys.length <= LOCKS_AT_ONCE, "a chunk has a bounded number of locks");
   return { keys, next, damage: reader.damage };
 }
 

@@ -3,6 +3,7 @@
  * transaction has already committed with 1PC, unknown to its client, the response has that commit
  * ts.
  */
+import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import { Timestamp } from "../../base/timestamp.ts";
 import { type CommitRequest, CommitResponse } from "../../protocol/gen/kvrpcpb.ts";
@@ -27,6 +28,7 @@ export const commit = (
       checkTimestamps({ start_version: startVersion }) ??
       checkCommitTs(startVersion, commitVersion);
     if (bad !== undefined) return refused(bad);
+    assert(encoded.length === keys.length, "each key of a commit has its encoded form");
     let commitTs = Timestamp(commitVersion);
     for (let i = 0; i < keys.length; i++) {
       const outcome = commitKey(work, keys[i]!, Timestamp(startVersion), commitTs, encoded[i]);

@@ -2,6 +2,7 @@
  * Writes committed versions without a transaction: one batch of an ingestion. As in TiKV, their
  * start and commit timestamps are equal. Repeating a batch changes nothing.
  */
+import { assert } from "../../base/assert.ts";
 import { equalBytes, hex, type Key } from "../../base/bytes.ts";
 import { Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { type ImportRequest, ImportResponse, Op } from "../../protocol/gen/kvrpcpb.ts";
@@ -32,6 +33,7 @@ export const importVersions = (
   keys: readonly Key[],
 ): Evaluation<ImportResponse> =>
   evaluate(view, REFUSE.KvImport, (work) => {
+    assert(keys.length === request.mutations.length, "each imported version has its encoded key");
     const versions = request.mutations.map(({ op, value, expiresAtMs }, i): ImportedVersion => {
       const commitTs = Timestamp(request.commitVersions[i] ?? request.commitVersion);
       return { key: keys[i]!, commitTs, value: op === Op.Del ? undefined : value, expiresAtMs };

@@ -1,4 +1,5 @@
 /** Validates the mutations of a prewrite or flush, and converts them to `KeyMutation`. */
+import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import { type Timestamp, Timestamp as timestamp } from "../../base/timestamp.ts";
 import {
@@ -39,6 +40,10 @@ export function mutationsOf(
   checks: PessimisticChecks,
   keys?: readonly Key[],
 ): Outcome<readonly KeyMutation[]> {
+  assert(
+    keys === undefined || keys.length === mutations.length,
+    "each mutation has its encoded key",
+  );
   let expected: Map<number, Timestamp> | undefined;
   for (const { index, expectedForUpdateTs } of checks.constraints) {
     if (index >= mutations.length) {

@@ -5,6 +5,7 @@
  * A conflicting lock is reported in the response and in `Evaluation.blockedBy`. The store decides
  * whether the request waits for it (`wait_timeout`).
  */
+import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import { Timestamp } from "../../base/timestamp.ts";
 import { NO_TRAITS, type Traits } from "../../protocol/clients.ts";
@@ -139,6 +140,7 @@ function responseOf(
   request: PessimisticLockRequest,
   results: readonly KeyLocked[],
 ): PessimisticLockResponse {
+  assert(results.length === request.mutations.length, "a request locks all its keys or none");
   if (isForced(request)) {
     return PessimisticLockResponse.make({ results: results.map((key) => resultOf(request, key)) });
   }

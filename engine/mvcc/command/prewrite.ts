@@ -204,6 +204,14 @@ export function prewriteKeys(
   txn: Prewriting,
   mutations: readonly KeyMutation[],
 ): Outcome<PrewrittenAll> {
+  assert(
+    txn.startTs !== ZERO_TIMESTAMP && txn.startTs !== MAX_TIMESTAMP,
+    "the start ts of a prewrite has been validated",
+  );
+  assert(
+    txn.generation === 0 || txn.commitKind === "two_phase",
+    "a pipelined transaction commits in two phases",
+  );
   const keys: { readonly mutation: KeyMutation; readonly result: Locked }[] = [];
   const locks: Refusal[] = [];
   let current = txn;
@@ -294,11 +302,17 @@ function write(
   const { minCommitTs } = all;
   const isOnePhase = minCommitTs !== ZERO_TIMESTAMP && request.tryOnePc;
   for (const { mutation, result } of all.keys) {
+    assert(
+      minCommitTs !== ZERO_TIMESTAMP || result.lock.secondaries === undefined,
+      "no lock of a two-phase commit is marked as asynchronous commit",
+    );
     writeValue(work, txn, mutation, result);
     if (isOnePhase) commitOnePhase(work, mutation, result, minCommitTs);
     else work.draft.putLock(mutation.key, result.lock);
     if (minCommitTs !== ZERO_TIMESTAMP) {
       assert(minCommitTs > txn.startTs, "a calculated commit ts is above the start ts");
+      assert(minCommitTs >= result.lock.minCommitTs, "a calculated commit ts suits every lock");
+      if (mutation.type !== "lock_absent") assertCalculated(txn, result.lock.minCommitTs);
       const { key } = mutation;
       work.draft.memoryLocks.push({ key, lock: result.lock, onePhase: isOnePhase });
     }
@@ -309,13 +323,26 @@ function write(
   });
 }
 
+function assertCalculated({ maxTs, forUpdateTs, maxCommitTs }: Prewriting, ts: Timestamp): void {
+  assert(ts > maxTs, "a calculated commit ts is above max_ts");
+  assert(ts > forUpdateTs, "a calculated commit ts is above the for-update ts");
+  assert(
+    maxCommitTs === ZERO_TIMESTAMP || ts <= maxCommitTs,
+    "a calculated commit ts is at most max_commit_ts",
+  );
+}
+
 /** Writes a long value to `default`, or removes the one that an earlier flush left there. */
 export function writeValue(
   { draft }: Work,
   txn: Prewriting,
   mutation: KeyMutation,
-  { longValue, replaced }: Locked,
+  { lock, longValue, replaced }: Locked,
 ): void {
+  assert(
+    (longValue !== undefined) === (lock.type === "put" && lock.shortValue === undefined),
+    "the value of a put is either in its lock or in `default`",
+  );
   if (longValue !== undefined) draft.putValue(mutation.key, txn.startTs, longValue);
   else if (replaced !== undefined && hasLongValue(replaced)) {
     draft.deleteValue(mutation.key, txn.startTs);
@@ -329,6 +356,7 @@ function commitOnePhase(
   commitTs: Timestamp,
 ): void {
   assert(lock.type !== "pessimistic", "a prewritten lock is not pessimistic");
+  assert(lock.sharedWith === undefined, "a shared lock commits in two phases");
   draft.putWrite(mutation.key, commitTs, committedWrite(lock, lock.type, commitTs));
   if (replaced !== undefined) draft.unlock(mutation.key, replaced, commitTs);
 }

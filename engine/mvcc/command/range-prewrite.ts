@@ -64,6 +64,7 @@ export function chunkOfRangePrewrite(
   request: PrewriteRequest,
   earlier: Chunk,
 ): Chunk {
+  assert(earlier.keys.length > 0, "the keys of a range begin with the primary");
   const whole = rangeOfPrewrite(request);
   const { from = whole.start, bytes = 0 } = earlier.search ?? {};
   const rest = { start: from, end: whole.end };

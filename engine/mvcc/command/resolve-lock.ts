@@ -2,6 +2,7 @@
  * `ResolveLock`: commits or rolls back the locks of transactions whose status is known. It covers
  * the listed keys, or all locks in the region of one or several transactions.
  */
+import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
@@ -92,6 +93,7 @@ function resolveKey(
   commitTs: Timestamp,
 ): Outcome<unknown> {
   if (commitTs === ZERO_TIMESTAMP) return rollbackKey(work, user, startTs, ZERO_TIMESTAMP, false);
+  assert(commitTs > startTs, "the commit ts of a resolution has been validated");
   const outcome = commitKey(work, user, startTs, commitTs);
   if (outcome.ok || outcome.refusal.type !== "commit_ts_expired") return outcome;
   // A client that skips a key's prewrite reply may commit below that key's `minCommitTs`. The

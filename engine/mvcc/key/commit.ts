@@ -1,4 +1,5 @@
 /** Commits a transaction on one key: its lock becomes a write record. */
+import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import type { Work } from "../evaluation.ts";
@@ -40,14 +41,18 @@ export function commitKey(
 }
 
 /** The write record for `lock`, whose transaction commits at `commitTs`. */
-export const committedWrite = (lock: Lock, type: WriteType, commitTs: Timestamp): Write => ({
-  type,
-  startTs: lock.startTs,
-  shortValue: lock.shortValue,
-  // A transaction whose start ts equals this commit ts was rolled back on this key.
-  overlappedRollback: lock.rollbackTs.includes(commitTs),
-  gcFence: undefined,
-  lastChange: lock.lastChange,
-  txnSource: lock.txnSource,
-  expiresAtMs: lock.expiresAtMs,
-});
+export function committedWrite(lock: Lock, type: WriteType, commitTs: Timestamp): Write {
+  assert(commitTs >= lock.minCommitTs, "a commit is not below its lock's min_commit_ts");
+  assert(type === lock.type, "a write record has the type of its lock");
+  return {
+    type,
+    startTs: lock.startTs,
+    shortValue: lock.shortValue,
+    // A transaction whose start ts equals this commit ts was rolled back on this key.
+    overlappedRollback: lock.rollbackTs.includes(commitTs),
+    gcFence: undefined,
+    lastChange: lock.lastChange,
+    txnSource: lock.txnSource,
+    expiresAtMs: lock.expiresAtMs,
+  };
+}

@@ -1,4 +1,5 @@
 /** Acquires a pessimistic lock on one key. */
+import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import { type Timestamp, maxTimestamp } from "../../base/timestamp.ts";
 import { WriteConflict_Reason } from "../../protocol/gen/kvrpcpb.ts";
@@ -7,7 +8,7 @@ import { encodeKey } from "../keys.ts";
 import { type Outcome, done, refused } from "../outcome.ts";
 import type { MvccReader } from "../read/reader.ts";
 import type { Version, Versions } from "../read/versions.ts";
-import { canShare, holdersOf, type Lock } from "../record/lock.ts";
+import { canShare, holdersOf, type Lock, MAX_HOLDERS } from "../record/lock.ts";
 import { conflictWithVersion, type Refusal, holdersInfoOf } from "../refusal.ts";
 import { lastChangeOf } from "./change.ts";
 import { existing, unexpired } from "./constraint.ts";
@@ -83,6 +84,8 @@ function lockFree(
   mustNotExist: boolean,
   others: readonly Lock[] = [],
 ): Outcome<KeyLocked> {
+  assert(others.length === 0 || txn.isShared, "only a shared lock joins other holders");
+  assert(others.length < MAX_HOLDERS, "a shared lock has room for its new holder");
   const key = encodeKey(user);
   const versions = reader.versions(key);
   const newest = versions.newest();
@@ -111,6 +114,10 @@ function lockFree(
     draft.protection = "locksAtNewTimestamp";
     return refused(conflict(txn, user, unseen));
   }
+  assert(
+    newest === undefined || newest.commitTs <= txn.forUpdateTs || txn.allowsConflict,
+    "only fair locking passes a version above the for-update ts",
+  );
   const conflictTs = isNewer ? newest.commitTs : undefined;
   draft.putLock(key, {
     ...newLock(txn, lastChangeOf(versions, newest)),
@@ -140,6 +147,14 @@ function lockAgain(
   mustNotExist: boolean,
   held: Lock,
 ): Outcome<KeyLocked> {
+  assert(
+    held.startTs === txn.startTs && held.type === "pessimistic",
+    "a transaction renews only its own pessimistic lock",
+  );
+  assert(
+    held.sharedWith === undefined || txn.isShared,
+    "a shared lock does not count as an exclusive one",
+  );
   const key = encodeKey(user);
   const isBehind = txn.allowsConflict && txn.forUpdateTs < held.forUpdateTs;
   const forUpdateTs = isBehind ? held.forUpdateTs : txn.forUpdateTs;

@@ -1,6 +1,7 @@
 /**
  * Prewrites one key: checks its lock and write records for conflicts, and computes the new lock.
  */
+import { assert } from "../../base/assert.ts";
 import {
   maxTimestamp,
   nextTimestamp,
@@ -70,6 +71,15 @@ export function prewriteKey(
   const versions = reader.versions(mutation.key);
   const checked = checkVersions(versions, txn, mutation, held);
   if (!checked.ok) return checked;
+  assert(
+    checked.value !== undefined || held.type !== "none",
+    "the versions of a key are checked unless the transaction has locked it",
+  );
+  assert(
+    (checked.value?.version?.commitTs ?? ZERO_TIMESTAMP) <=
+      maxTimestamp(txn.startTs, txn.forUpdateTs),
+    "a prewrite passes only a version that its transaction could read",
+  );
   if (mutation.type === "check_not_exists") {
     const minCommitTs = maxTimestamp(txn.minCommitTs, nextTimestamp(txn.startTs));
     return done({
@@ -202,8 +212,21 @@ const LOCK_TYPES: Readonly<Record<Exclude<KeyMutation["type"], "check_not_exists
 };
 
 function newLock(txn: Prewriting, mutation: KeyMutation, held: Held, change: LastChange): Lock {
-  const type = LOCK_TYPES[mutation.type as keyof typeof LOCK_TYPES];
+  assert(mutation.type !== "check_not_exists", "a mere check takes no lock");
+  const type = LOCK_TYPES[mutation.type];
   const before = held.type === "none" ? undefined : held.lock;
+  assert(
+    before === undefined || before.startTs === txn.startTs,
+    "a prewrite replaces only a lock of its own transaction",
+  );
+  assert(
+    held.type !== "prewritten" || held.lock.generation < txn.generation,
+    "only a later flush replaces a prewritten lock",
+  );
+  assert(
+    before?.sharedWith === undefined || mutation.isShared,
+    "a prewrite keeps a shared lock shared",
+  );
   const isShort = mutation.value.length <= SHORT_VALUE_BYTES;
   return {
     type,

@@ -109,6 +109,7 @@ export function checkMissingLock(
   other: Lock | undefined,
   action: MissingAction,
 ): Outcome<MissingLockStatus> {
+  assert(other?.startTs !== startTs, "a transaction whose lock is missing does not hold the key");
   const key = encodeKey(user);
   const txnStatus = txnStatusOf(work.reader, key, startTs);
   if (txnStatus.type !== "unknown") return done(txnStatus);
@@ -140,6 +141,7 @@ export function leaveProtectedRollback(
 
 /** Only a calculated commit ts can equal another start ts; the oracle's timestamps are unique. */
 function addRollbackTs({ draft }: Work, key: Key, startTs: Timestamp, other: Lock): void {
+  assert(other.startTs !== startTs, "a rollback is noted only in another transaction's lock");
   if (other.secondaries === undefined || startTs < other.minCommitTs) return;
   if (other.rollbackTs.includes(startTs)) return;
   draft.putLock(key, { ...other, rollbackTs: [...other.rollbackTs, startTs] });
@@ -152,6 +154,10 @@ function leaveRecord(
   isProtected: boolean,
   overlapped: OverlappedWrite | undefined,
 ): void {
+  assert(
+    overlapped?.write.startTs !== startTs,
+    "a rollback overlaps only another transaction's record",
+  );
   if (overlapped === undefined) draft.putWrite(key, startTs, rollbackWrite(startTs, isProtected));
   else if (isProtected) {
     const { write, gcFence } = overlapped;

@@ -1,4 +1,5 @@
 /** Reads one key at a snapshot. */
+import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES, type Key } from "../../base/bytes.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { IsolationLevel } from "../../protocol/gen/kvrpcpb.ts";
@@ -48,6 +49,7 @@ export function readKey(
   }
   const version = versions.visibleAt(readTs, readTs);
   if (version === undefined || hasExpired(snapshot, version.write)) return done(undefined);
+  assert(version.write.type === "put", "a read sees only a put");
   const { commitTs, write } = version;
   const value = options.keyOnly ? EMPTY_BYTES : reader.value(key, write);
   return done(
@@ -67,6 +69,10 @@ export function foundInLock(
   lock: Lock,
   options: ReadOptions,
 ): Found | undefined {
+  assert(
+    isReadable(snapshot, lock, options),
+    "only a committed transaction's value is read from its lock",
+  );
   if (lock.type !== "put" || hasExpired(snapshot, lock)) return undefined;
   const value = options.keyOnly ? EMPTY_BYTES : reader.value(key, lock);
   if (value === undefined) return undefined;

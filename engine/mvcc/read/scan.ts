@@ -3,6 +3,7 @@
  * records first, and then only the locks within that batch. An unbounded lock cursor could have to
  * skip any number of tombstones to find the next lock.
  */
+import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES, type Key, keyAfter } from "../../base/bytes.ts";
 import { MAX_TIMESTAMP, type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { IsolationLevel } from "../../protocol/gen/kvrpcpb.ts";
@@ -157,6 +158,8 @@ class Walk {
   }
 
   private readAhead(): void {
+    assert(this.at >= this.rows.length, "a scan passes every row of a batch before the next");
+    assert(this.locks?.valid !== true, "a scan checks every lock of a batch before the next");
     const { range, boundary } = this;
     const rows: Row[] = [];
     const most = Math.min(AHEAD, range.limit);
@@ -193,10 +196,11 @@ class Walk {
    */
   private checkLock(key: Key): ScanItem | undefined | "free" {
     const { reader, snapshot, locks, range } = this;
+    assert(locks?.valid === true, "a scan checks the lock at its cursor");
     const user = decodeKey(key);
-    const lock = user === undefined ? undefined : reader.lockOf(key, locks!.value);
-    if (range.reverse) locks!.previous();
-    else locks!.next();
+    const lock = user === undefined ? undefined : reader.lockOf(key, locks.value);
+    if (range.reverse) locks.previous();
+    else locks.next();
     if (user === undefined || lock === undefined) return "free";
     const conflict = conflictOf(snapshot, user, lock);
     if (conflict === undefined) return "free";
