@@ -36,6 +36,10 @@ export function show(concurrency: Concurrency, added: readonly MemoryLock[]): Co
   const { maxTs, locks } = concurrency;
   const run = tree.edit(locks);
   for (const lock of added) {
+    assert(
+      lock.lock.minCommitTs > lock.lock.startTs,
+      "a lock in memory has a calculated commit ts",
+    );
     assert(run.set(lock.key, lock) === undefined, "a latched key has one lock in memory");
   }
   return { maxTs, locks: run.done() };
@@ -50,7 +54,13 @@ export function forget(concurrency: Concurrency, gone: readonly MemoryLock[]): C
     return { maxTs, locks: tree.empty() };
   const run = tree.edit(locks);
   // Keys mostly ascend, and a leaf gives up its last entry fastest.
-  for (let i = gone.length - 1; i >= 0; i--) run.remove(gone[i]!.key);
+  for (let i = gone.length - 1; i >= 0; i--) {
+    const removed = run.remove(gone[i]!.key);
+    assert(
+      removed === undefined || removed === gone[i],
+      "a command removes only its own locks from memory",
+    );
+  }
   return { maxTs, locks: run.done() };
 }
 

@@ -3,6 +3,7 @@
  * begins, repeat it while it lasts and remove it when it ends. An edge that is not repeated
  * expires.
  */
+import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
 import type { StoreId, Ticket } from "../base/ids.ts";
 import { descendingSuffix } from "../base/memcomparable.ts";
@@ -101,7 +102,8 @@ function chainOf(
 ): readonly Wait[] {
   const chain: Wait[] = [];
   for (let at = to; at !== from;) {
-    const edge = cameBy.get(at) as Edge;
+    const edge = cameBy.get(at);
+    assert(edge?.holder === at, "the search has reached each transaction of a chain by an edge");
     const { waiter, holder, key, tag, store, number } = edge;
     chain.push({ waiter, holder, key, tag, store, number });
     at = waiter;

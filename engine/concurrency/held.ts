@@ -3,6 +3,7 @@
  * writes and fails if there are any. A lock must not outlive its term, because another leader may
  * have accepted a write since.
  */
+import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
 import type { Term } from "../base/ids.ts";
 import * as tree from "../base/tree.ts";
@@ -56,7 +57,12 @@ export function supersede(held: HeldLocks, operations: readonly KvOperation[]): 
       drop(operation.key);
     }
   }
-  return { term: held.term, locks: locks.done(), bytes };
+  const left = locks.done();
+  assert(
+    left.size === 0 ? bytes === 0 : bytes > 0,
+    "the size of the held locks follows their records",
+  );
+  return { term: held.term, locks: left, bytes };
 }
 
 /** The locks of [start, end), for a region that was split off and is led in `term` from now on. */

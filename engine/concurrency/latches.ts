@@ -32,6 +32,7 @@ export function acquire(
   keys: readonly Key[],
 ): { readonly latches: Latches; readonly granted: boolean } {
   assert(idMap.get(latches.holders, ticket) === undefined, "a call takes its latches once");
+  assert(latches.holders.size > 0 || latches.queues.size === 0, "no latch outlasts its holders");
   const queues = tree.edit(latches.queues);
   const unique: Key[] = [];
   const alone = [ticket];
@@ -59,6 +60,14 @@ export function release(
 ): { readonly latches: Latches; readonly granted: readonly Ticket[] } {
   const holder = idMap.get(latches.holders, ticket);
   assert(holder !== undefined, "only the holder of latches releases them");
+  assert(
+    latches.holders.size > 1 || holder.missing === 0,
+    "a call waits only for the latches of another",
+  );
+  assert(
+    latches.holders.size > 1 || latches.queues.size === holder.keys.length,
+    "the only holder has every latch",
+  );
   if (latches.holders.size === 1) return { latches: noLatches(), granted: [] };
   const queues = tree.edit(latches.queues);
   let holders = idMap.remove(latches.holders, ticket);
@@ -68,8 +77,13 @@ export function release(
     const key = holder.keys[i]!;
     const queue = queues.remove(key);
     assert(queue !== undefined, "a holder is in the queues of its keys");
+    assert(
+      queue[0] === ticket || (holder.missing > 0 && queue.length > 1),
+      "only a waiting call is behind another in a queue",
+    );
     if (queue.length === 1) continue;
     const left = queue.filter((other) => other !== ticket);
+    assert(left.length === queue.length - 1, "a call is in the queue of a key once");
     queues.set(key, left);
     if (queue[0] !== ticket) continue;
     const next = left[0]!;
@@ -81,6 +95,10 @@ export function release(
   if (granted.length > 1) granted.sort((a, b) => a - b);
   return { latches: { queues: queues.done(), holders }, granted };
 }
+
+/** Whether `ticket` has all the latches that it has asked for. */
+export const holdsAll = ({ holders }: Latches, ticket: Ticket): boolean =>
+  idMap.get(holders, ticket)?.missing === 0;
 
 /** True if no latch is held. */
 export const isIdle = (latches: Latches): boolean => latches.holders.size === 0;

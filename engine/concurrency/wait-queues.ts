@@ -41,6 +41,7 @@ export type WaitQueues = Tree<readonly Waiter[]>;
 export const noWaiters = (): WaitQueues => tree.empty();
 
 export function add(queues: WaitQueues, waiter: Waiter): WaitQueues {
+  assert(waiter.released === undefined, "a request waits only for a lock that is held");
   const queue = tree.get(queues, waiter.key) ?? [];
   const at = queue.findIndex(({ startTs }) => startTs > waiter.startTs);
   const place = at < 0 ? queue.length : at;
@@ -70,6 +71,8 @@ export function wake(
   if (queue === undefined) return { queues, waiters: NOBODY };
   const [first, ...rest] = queue;
   assert(first !== undefined, "a wait queue is never empty");
+  assert(first.key === key, "a waiter is in the queue of its key");
+  assert(first.startTs <= (rest[0] ?? first).startTs, "the oldest transaction is woken first");
   const later = rest.map((waiter): Waiter => {
     const retryAt = Math.min(waiter.retryAt, nowMs + delayMs);
     return { ...waiter, retryAt, released };

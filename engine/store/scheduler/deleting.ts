@@ -3,6 +3,7 @@
  * write to such a range waits: evaluated now, it would rest on records that are gone when it is
  * applied, as a commit whose value was deleted. `endDeletion` in `running.ts` ends the wait.
  */
+import { assert } from "../../base/assert.ts";
 import { inRange, type Key } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { Ticket } from "../../base/ids.ts";
@@ -118,6 +119,7 @@ function awaitWrites({ scheduler }: SchedulerTurn, deletion: Ticket, range: KeyR
   const isPrewrite = (ticket: Ticket): boolean =>
     runningOf(scheduler, ticket)?.call.method === "KvPrewrite";
   const own = scheduler.deleting.findIndex(({ ticket }) => ticket === deletion);
+  assert(own >= 0, "a deletion closes its range before it waits for writes");
   const excludes = (one: KeyRange & { readonly ticket: Ticket }, at: number): boolean =>
     at < own && overlaps(one) && (isPrewrite(deletion) || isPrewrite(one.ticket));
   // A deletion that is no running write is an `UnsafeDestroyRange`.
@@ -126,6 +128,7 @@ function awaitWrites({ scheduler }: SchedulerTurn, deletion: Ticket, range: KeyR
     scheduler.deleting.find(excludes) ??
     scheduler.deleting.find((one) => overlaps(one) && !idMap.has(scheduler.running, one.ticket));
   if (write === undefined) return false;
+  assert(write.ticket !== deletion, "a deletion does not wait for itself");
   const wait = { ticket: write.ticket, ...NO_KEYS, waiting: [deletion] };
   scheduler.deleting = [...scheduler.deleting, wait];
   return true;
@@ -155,6 +158,7 @@ export function awaitDeletion(
     keys.some((key) => inRange(key, start, end)),
   );
   if (found === undefined) return false;
+  assert(found.ticket !== ticket, "a write does not wait for itself");
   scheduler.deleting = scheduler.deleting.map((one) =>
     one === found ? { ...one, waiting: [...one.waiting, ticket] } : one,
   );

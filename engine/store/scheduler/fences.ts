@@ -2,6 +2,7 @@
  * Refuses the raw writes that their client has given up (docs/design/008-regions-and-stores.md).
  * The state is in memory only: a write names its leader's term, and no term outlasts a process.
  */
+import { assert } from "../../base/assert.ts";
 import * as idMap from "../../base/id-map.ts";
 import { WriteFence } from "../../protocol/gen/errorpb.ts";
 
@@ -32,6 +33,7 @@ export const noFences = (epoch: number = 0): Fences => ({ epoch, generations: id
 export function withFence(fences: Fences, { writer, generation }: WriteFence): Fences {
   const known = idMap.get(fences.generations, writer);
   if (generation <= (known ?? 0)) return fences;
+  assert(fences.generations.size <= MAX_WRITERS, "the table of writers is bounded");
   const isFull = known === undefined && fences.generations.size >= MAX_WRITERS;
   const { epoch, generations } = isFull ? noFences(fences.epoch + 1) : fences;
   return { epoch, generations: idMap.set(generations, writer, generation) };

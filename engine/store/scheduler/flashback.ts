@@ -3,7 +3,7 @@
  * second reopens it after all writes are applied, each with its own log entry. A repeated request
  * continues where the last one ended.
  */
-import { unreachable } from "../../base/assert.ts";
+import { assert, unreachable } from "../../base/assert.ts";
 import { Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import type { MvccWrite } from "../../mvcc/calls.ts";
 import { stageOfFlashback } from "../../mvcc/command/flashback.ts";
@@ -85,6 +85,7 @@ export function passGate(
   call: FlashbackCall,
   gate: "close" | "open",
 ): void {
+  assert(running.gate === undefined, "a flashback waits for one entry at a time");
   setRunning(turn, { ...running, gate });
   const startTs = gate === "close" ? Timestamp(call.request.startTs) : ZERO_TIMESTAMP;
   const { version } = epochOf(replica.region);

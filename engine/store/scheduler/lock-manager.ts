@@ -35,6 +35,7 @@ import {
 import { checkContext } from "../admission/checks.ts";
 import { regionErrorReply } from "../../region/errors.ts";
 import { reply } from "../../region/turn.ts";
+import { hasLatches } from "../locks/latches.ts";
 import { type Running, runningOf } from "./state.ts";
 import { locksShared } from "../../mvcc/command/pessimistic-lock.ts";
 import { lockInfoOf } from "../../mvcc/refusal.ts";
@@ -57,6 +58,10 @@ export function park(
   // The timeout covers all waits of the request.
   const until = running.waitsUntil ?? turn.now.monotonicMs + timeoutOf(turn, call.request);
   if (until <= turn.now.monotonicMs) return false;
+  assert(
+    running.operations.length === 0 && !running.answered,
+    "a request that waits has written and answered nothing",
+  );
   const waiter: Waiter = {
     ticket,
     key: encodeKey(blockedBy.key),
@@ -203,6 +208,7 @@ function resume(turn: SchedulerTurn, waiter: Waiter, retry: (running: Running) =
     call.method === "KvPessimisticLock" && context !== undefined,
     "only pessimistic lock requests wait",
   );
+  assert(!hasLatches(turn, waiter.ticket), "a request waits for a lock without its latches");
   const error = checkContext(turn, turn.replicas.get(region), context, true);
   if (error !== undefined) {
     finish(turn, running, regionErrorReply(call.method, error));
@@ -271,6 +277,7 @@ const hashOf = ({ key }: Wait): bigint => fingerprint64(keyToBytes(key));
 
 /** Answers a call that holds no latches. */
 function finish(turn: SchedulerTurn, { ticket }: Running, answer: TikvReply): void {
+  assert(!hasLatches(turn, ticket), "a waiting request leaves no latches behind");
   reply(turn, ticket, answer);
   turn.scheduler.running = idMap.remove(turn.scheduler.running, ticket);
 }

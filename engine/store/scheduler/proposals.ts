@@ -67,6 +67,7 @@ function answerLocks(turn: SchedulerTurn, callers: readonly PendingCaller[]): vo
     if (turn.applyResults.some((result) => result.ticket === ticket)) continue;
     const running = runningOf(turn.scheduler, ticket);
     if (running?.response === undefined) continue;
+    assert(!running.answered, "a pipelined lock is answered once");
     reply(turn, ticket, running.response);
     setRunning(turn, { ...running, answered: true });
   }

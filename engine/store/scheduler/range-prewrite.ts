@@ -3,6 +3,7 @@
  * its primary. The rest of its range is closed to other writes (`deleting.ts`), from the first
  * slice of the search until its entry is applied.
  */
+import { assert } from "../../base/assert.ts";
 import { allows } from "../../base/features.ts";
 import { type KeyRange, within } from "../../base/range.ts";
 import { Timestamp } from "../../base/timestamp.ts";
@@ -60,6 +61,10 @@ export function noteEmptied(
   { chunk, region, skipped, response }: Running,
 ): void {
   if (chunk?.search === undefined || response?.method !== "KvPrewrite") return;
+  assert(
+    response.response.onePcCommitTs !== 0n,
+    "a prewrite with a range is applied only as a commit",
+  );
   // The entry of a later leader, or an ingestion, may have been applied in the same step.
   const isNewest = turn.replicas.get(region)?.raft.term === skipped?.term;
   if (!isNewest || turn.scheduler.ingesting.length > 0) return;

@@ -1,4 +1,5 @@
 /** Schedules and ends a running write, and passes its latches on. */
+import { assert } from "../../base/assert.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { Ticket } from "../../base/ids.ts";
 import type { TikvReply } from "../../protocol/services.ts";
@@ -30,6 +31,7 @@ export function endWith(turn: SchedulerTurn, running: Running, error: RegionErro
 
 /** Answers the command and releases its latches. */
 export function end(turn: SchedulerTurn, running: Running, answer: TikvReply): void {
+  assert(runningOf(turn.scheduler, running.ticket) !== undefined, "a write ends once");
   if (running.operations.length === 0) forgetLocks(turn, running.memoryLocks);
   if (!running.answered) reply(turn, running.ticket, answer);
   turn.scheduler.running = idMap.remove(turn.scheduler.running, running.ticket);
@@ -53,6 +55,7 @@ export function free(turn: SchedulerTurn, { ticket }: Running): void {
   if (!hasLatches(turn, ticket)) return;
   for (const next of releaseLatches(turn, ticket)) {
     const waiting = runningOf(turn.scheduler, next);
-    if (waiting !== undefined) confirm(turn, waiting);
+    assert(waiting !== undefined, "latches pass only to a running write");
+    confirm(turn, waiting);
   }
 }

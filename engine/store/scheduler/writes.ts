@@ -6,6 +6,7 @@ import { assert, unreachable } from "../../base/assert.ts";
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import type { Ticket } from "../../base/ids.ts";
 import * as idMap from "../../base/id-map.ts";
+import { holdsAll } from "../../concurrency/latches.ts";
 import {
   evaluateWrite,
   footprintOf,
@@ -113,6 +114,10 @@ export function onMvccWrite(
   else if (acquireLatches(turn, ticket, running.chunk.keys)) confirm(turn, running);
 }
 
+/** A range deletion takes no latches, and closes its range instead (`deleting.ts`). */
+const isLatched = (turn: SchedulerTurn, { call, ticket }: Running): boolean =>
+  call.method === "KvDeleteRange" || holdsAll(turn.locks.latches, ticket);
+
 /** Acquires the latches of `chunk`. The command continues when it holds them all. */
 function latch(turn: SchedulerTurn, running: Running, chunk: Chunk): void {
   setRunning(turn, { ...running, chunk, skipped: undefined });
@@ -166,6 +171,8 @@ function evaluateCall(turn: SchedulerTurn, ticket: Ticket): void {
   const replica = turn.replicas.get(id);
   const { context } = call.request;
   assert(context !== undefined, "a call that was admitted has a context");
+  assert(running.operations.length === 0, "a write in the log is not evaluated again");
+  assert(running.gate === undefined, "a flashback is not evaluated while it waits for its entry");
   const error = checkContext(turn, replica, context, true);
   if (error !== undefined || replica === undefined) {
     endWith(turn, running, error ?? regionNotFound(id));
@@ -234,6 +241,7 @@ function evaluateChunk(
   chunk: Chunk,
   replica: Replica,
 ): void {
+  assert(isLatched(turn, running), "a write is evaluated under its latches");
   const rejection = rejectionByIngestion(turn, chunk.keys);
   if (rejection !== undefined) return endWith(turn, running, rejection);
   const bounds = { start: replica.region.startKey, end: replica.region.endKey };
@@ -281,6 +289,10 @@ function replicate(
   replica: Replica,
 ): void {
   assert(isLeader(replica.raft), "only a leader replicates a write");
+  assert(
+    memoryLocks.length === 0 || needsSyncedMaxTs(running.call),
+    "a commit ts is calculated only from a synced max_ts",
+  );
   const size = sizeOf(operations);
   // Locks may be from a leader with a higher limit, and must be resolved under this one.
   const limit = takesNewData(running.call) ? turn.regionConfig.maxEntryBytes : MAX_ENTRY_BYTES;
@@ -313,6 +325,8 @@ function onApplyResult(turn: SchedulerTurn, { ticket, error }: ApplyResult): voi
   }
   if (running.gate !== undefined && isFlashback(running.call))
     return onGatePassed(turn, running, running.call);
+  assert(running.operations.length > 0, "only a proposed write is applied");
+  assert(isLatched(turn, running), "a write keeps its latches until it is applied");
   noteEmptied(turn, running);
   wakeWaiters(turn, running.released, (woken) => retry(turn, woken));
   const replica = turn.replicas.get(running.region);
