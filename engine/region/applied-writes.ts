@@ -4,6 +4,7 @@
  *
  *   record   [forgotten, period, [[slot, time], …]]
  */
+import { assert } from "../base/assert.ts";
 import * as idMap from "../base/id-map.ts";
 import { expectCount, expectList, expectTuple } from "../base/wire.ts";
 import type { WriteAttempt } from "../protocol/gen/errorpb.ts";
@@ -68,7 +69,10 @@ const raise = (slots: idMap.IdMap<number>, slot: number, timeUs: number): idMap.
 
 function bounded(record: AppliedWrites): AppliedWrites {
   if (record.slots.size <= MAX_SLOTS) return record;
-  return forget(record, timeThatLeaves(record, KEPT_SLOTS));
+  const left = forget(record, timeThatLeaves(record, KEPT_SLOTS));
+  assert(left.slots.size <= KEPT_SLOTS, "a full record makes room");
+  assert(left.forgottenUs >= record.forgottenUs, "a record remembers how much it has forgotten");
+  return left;
 }
 
 /** Forgetting up to this time leaves at most `count` slots. The record must have more. */

@@ -3,8 +3,9 @@
  * alike.
  */
 import { afterOperation } from "../mvcc/read/empty-ranges.ts";
+import type { Region } from "../protocol/gen/metapb.ts";
 import type { KvOperation } from "../storage/types.ts";
-import { fail as failProgram } from "../base/assert.ts";
+import { assert, fail as failProgram } from "../base/assert.ts";
 import type { Decoded } from "../base/wire.ts";
 import type { Entry } from "../raft/types.ts";
 import { DONE, evaluate, type RawCommand, type RawResult, type RawTarget } from "../raw/command.ts";
@@ -46,10 +47,25 @@ export function applyEntries(
     const next = applyEntry(turn, current, entry);
     if (next === undefined) return undefined;
     if (next === current) return current;
+    assert(
+      next.applied === entry.index || next.damaged !== undefined,
+      "an entry is applied, or its replica is quarantined",
+    );
+    if (next.region !== current.region) assertSuccessor(current.region, next.region);
     if (next.damaged !== undefined && current.damaged === undefined) return next;
     current = next;
   }
   return current;
+}
+
+function assertSuccessor(before: Region, after: Region): void {
+  assert(after.id === before.id, "an entry keeps its region's id");
+  assert(epochOf(after).version >= epochOf(before).version, "no entry lowers its region's version");
+  assert(
+    epochOf(after).version > epochOf(before).version ||
+      (after.startKey === before.startKey && after.endKey === before.endKey),
+    "an entry that changes its region's range raises the version",
+  );
 }
 
 function applyEntry(turn: Turn, replica: Replica, entry: Entry): Replica | undefined {
@@ -159,6 +175,7 @@ function applyRaw(
   if (entry.version !== epochOf(replica.region).version) {
     return { replica, outcome: { type: "void", currentRegions: [replica.region] } };
   }
+  assert(!isMergeSource(replica), "the source of a merge applies no raw write");
   const { data } = turn;
   const results: RawResult[] = [];
   const target: RawTarget = {
@@ -169,6 +186,10 @@ function applyRaw(
   const evaluateUntil = (end: number): void => {
     while (results.length < end) {
       const command = commands[results.length]!;
+      assert(
+        !isSwap(command) || below.length === commands.length,
+        "the tables are read before a swap is evaluated",
+      );
       const isDeferred = isSwap(command) && mustDefer(turn, command, below[results.length]);
       if (isDeferred) turn.deferredSwaps = [...turn.deferredSwaps, { swap: command, nowSeconds }];
       results.push(

@@ -2,7 +2,7 @@
  * Feeds a replica's Raft group and does what it answers. All ways into a group lead through
  * `drive`.
  */
-import { unreachable } from "../base/assert.ts";
+import { assert, unreachable } from "../base/assert.ts";
 import { nextIndex, type PeerId, type Term } from "../base/ids.ts";
 import { NONE } from "../base/lists.ts";
 import { keepingPromises } from "../raft/promise.ts";
@@ -109,6 +109,10 @@ function perform(
     case "restore":
       return install(turn, replica, effect, inputs);
     case "apply": {
+      assert(
+        (effect.entries.at(-1)?.index ?? 0) <= replica.raft.commit,
+        "only committed entries are applied",
+      );
       const applied = applyEntries(turn, replica, effect.entries);
       if (applied === undefined) return applied;
       // A merge with a damaged source or an ingest entry without its tables can end a page: Raft

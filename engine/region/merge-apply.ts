@@ -88,6 +88,10 @@ function withNextVersion(turn: Turn, replica: Replica, merge: Replica["merge"]):
 function commit(turn: Turn, target: Replica, { other, appliedWrites }: MergeEntry): Replica {
   const source = localSource(turn, target);
   assert(turn.replaying || source !== undefined, "a merge commits where its source is");
+  assert(
+    turn.replaying || (source !== undefined && isMergeFlushed(source)),
+    "a merge discards its source's log only after a flush",
+  );
   const merged = withReplica(cancelPendingGeneration(turn, target), {
     region: Region.make({
       ...union(target.region, other, target.applied),

@@ -163,6 +163,8 @@ export function noteProposed(
   term: Term,
 ): Replica {
   if (proposals.length === 0) return replica;
+  assert(first > replica.applied, "a proposal follows every applied entry");
+  assert(term === replica.raft.term, "a leader proposes in its own term");
   const added = proposals.map(({ callers, source }, i): Pending => ({
     index: plusIndex(first, i),
     term,

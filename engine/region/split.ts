@@ -66,6 +66,7 @@ export function applySplit(
   if (entry.version !== epoch.version || entry.confVer !== epoch.confVer) {
     return { replica, outcome: { type: "void", currentRegions: [parent] } };
   }
+  assert(replica.merge === undefined, "a region does not split during a merge");
   const newEpoch = RegionEpoch.make({
     confVer: epoch.confVer,
     version: epoch.version + entry.children.length,
@@ -74,6 +75,7 @@ export function applySplit(
   let startKey = parent.startKey;
   for (const child of entry.children) {
     assert(child.key > startKey || child.key === EMPTY_KEY, "a region is split at ascending keys");
+    assert(containsKey(parent, child.key), "a region is split inside its range");
     regions.push(childOf(parent, child, startKey, newEpoch));
     startKey = child.key;
   }
