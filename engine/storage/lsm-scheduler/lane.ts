@@ -12,7 +12,7 @@ import { withTree } from "../state.ts";
 import { debtOf } from "../lsm/compaction/debt.ts";
 import { isOutputOf } from "../lsm/jobs/job.ts";
 import { applyEdit } from "../lsm/manifest/edit.ts";
-import { hasRangeTombstones } from "../lsm/memtable/memtable.ts";
+import { hasRangeTombstones, isEmpty } from "../lsm/memtable/memtable.ts";
 import { onStagingEdit, withoutStaged } from "../lsm/staged.ts";
 import { retryDamaged, type TreeState, type TreeWriting } from "../lsm/state.ts";
 import { rangesMeet } from "../lsm/version.ts";
@@ -30,6 +30,7 @@ export function finishTreeWrite(state: StorageState, effects: StorageEffect[]): 
       return withTree(state, { ...now, obsolete: now.obsolete.filter((n) => !gone.has(n)) });
     }
     case "files":
+      assert(now.files[0] === writing.request, "received files are written in order");
       effects.push({ type: "files_written", ticket: writing.request.ticket });
       return withTree(state, { ...now, files: now.files.slice(1) });
     case "edit":
@@ -69,6 +70,7 @@ export function failTreeWrite(
     }
     case "files": {
       const { ticket, operations } = writing.request;
+      assert(now.files[0] === writing.request, "the request that fails is the oldest");
       effects.push({ type: "files_failed", ticket, reason, file });
       const isRemoval = operations.every(({ type }) => type === "remove");
       return withTree(state, {
@@ -119,6 +121,11 @@ function afterEdit(
   { edit, manifest, purpose }: EditWriting,
   effects: StorageEffect[],
 ): TreeState {
+  assert(
+    manifest.sequence === (before.manifest?.sequence ?? 0) + 1,
+    "edits become durable one by one",
+  );
+  assert(edit.nextNumber <= before.nextNumber, "no table number is given back");
   const facts = applyEdit(before, edit);
   assert(typeof facts !== "string", () => `an edit is true: ${JSON.stringify(facts)}`);
   const moved = new Set(edit.added.map(({ table }) => table.number));
@@ -137,10 +144,11 @@ function afterEdit(
     case "layer":
       return afterLayer(withExcised(now, purpose.excised), effects);
     case "compaction": {
-      const ended = now.compactions.find(({ ticket }) => ticket === purpose.ticket)!;
+      const ended = now.compactions.find(({ ticket }) => ticket === purpose.ticket);
+      assert(ended?.result !== undefined, "the completed edit has its finished compaction");
       // If the compaction's result was discarded, the tables that it wrote are obsolete.
-      const unused = ended
-        .result!.tables.map(({ number }) => number)
+      const unused = ended.result.tables
+        .map(({ number }) => number)
         .filter((number) => isOutputOf(ended, number) && !moved.has(number));
       const compactions = now.compactions.filter((other) => other !== ended);
       return { ...now, compactions, obsolete: [...now.obsolete, ...unused] };
@@ -164,6 +172,10 @@ function afterLayer(now: TreeState, effects: StorageEffect[]): TreeState {
   const layer = now.layers[now.layers.length - 1];
   assert(layer !== undefined, "the completed edit has its layer");
   assert(now.flush.type !== "running", "a layer enters the version after its flush has ended");
+  assert(
+    now.flush.type === "ready" || layer.type === "ingested" || isEmpty(layer.memtable),
+    "a memtable is dropped only after its flush",
+  );
   const applyStates = layer.type === "memtable" ? layer.applyStates : [layer.applyState];
   effects.push({ type: "flushed", layer: layer.type, applyStates });
   // New range tombstones may cover blocks that compactions could not read.

@@ -48,6 +48,7 @@ import type { ExtractJob, Job, JobCommon, JobFailure, TreeInput } from "../lsm/t
 import { dataBytes, tableNumbered } from "../lsm/version.ts";
 import { consults } from "../lsm/compaction/purge.ts";
 import type { Merge } from "../lsm/compaction/choices.ts";
+import { assertEdit, assertPicked } from "./invariants.ts";
 
 /** The maximum number of files that one write deletes. */
 const REMOVALS = 64;
@@ -198,6 +199,7 @@ function beginCompaction(state: StorageState, effects: StorageEffect[]): Storage
 function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[]): StorageState {
   const { tree: now, config, nextTicket: ticket } = state;
   const { cf, runs, fromLevel, toLevel, bottom, covered, cuts, hull } = merge;
+  assertPicked(now, merge);
   const inputs = runs.flat();
   const bytes = dataBytes(inputs);
   const { numbers: needed, boundaries, exactCuts } = cutsOf(state, hull, bytes);
@@ -336,6 +338,7 @@ function writeEdit(
   const { tree: now, config, identity, log, wire, nextTicket: ticket } = state;
   assert(identity !== undefined, "tables are written only after the store has an identity");
   assert(edit.batch <= durableSequence(log), "an edit is written after its log batch is durable");
+  assertEdit(now, edit, purpose);
   const before = now.manifest;
   const rewrites =
     before === undefined ||

@@ -2,6 +2,7 @@
  * Sets of range tombstones. A memtable keeps them as a tree from start to end, a table as an
  * ascending array. The ranges are disjoint; an empty end is no bound.
  */
+import { assert } from "../../base/assert.ts";
 import { EMPTY_KEY } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
@@ -54,6 +55,10 @@ export function withRangeTombstone(rangeTombstones: Tree<Key>, start: Key, end: 
     edit.remove(cursor.key);
     to = furthest(to, cursor.value);
   }
+  assert(
+    from <= start && (to === EMPTY_KEY || (end !== EMPTY_KEY && end <= to)),
+    "a merged range tombstone covers the new one",
+  );
   edit.set(from, to);
   return edit.done();
 }

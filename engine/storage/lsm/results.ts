@@ -1,5 +1,5 @@
 /** Handles completed and failed jobs. */
-import { fail } from "../../base/assert.ts";
+import { assert, fail } from "../../base/assert.ts";
 import type { Ticket } from "../../base/ids.ts";
 import type { StorageEffect } from "../types.ts";
 import { isOutputOf } from "./jobs/job.ts";
@@ -16,6 +16,8 @@ export function onJobDone(
 ): TreeState {
   const { flush, compactions, extractions } = tree;
   if (flush.type === "running" && flush.ticket === ticket) {
+    for (const { number } of result.tables)
+      assert(isOutputOf(flush, number), "a flush uses only the numbers that it has reserved");
     return { ...tree, flush: { type: "ready", tables: result.tables } };
   }
   if (compactions.some((running) => running.ticket === ticket)) {
@@ -31,6 +33,7 @@ export function onJobDone(
   const extraction = extractionOf(tree, ticket);
   const { job } = extraction;
   const source = job.unwritten;
+  assert(job.made === undefined, "an extraction finishes once");
   const numbers = result.tables.map(({ number }) => number);
   const made = source === undefined ? numbers.filter((number) => isOutputOf(job, number)) : [];
   const inputs = job.inputs.filter((number) => source !== undefined || numbers.includes(number));
@@ -70,6 +73,7 @@ export function onJobFailed(
   }
   const compaction = compactions.find((running) => running.ticket === ticket);
   if (compaction !== undefined) {
+    assert(compaction.result === undefined, "a finished compaction does not fail");
     const left = {
       ...tree,
       compactions: compactions.filter((running) => running !== compaction),

@@ -1,4 +1,5 @@
 /** Versions: the set of durable tables in each level, and how a version edit changes it. */
+import { assert } from "../../base/assert.ts";
 import { EMPTY_KEY, keyAfter } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
@@ -56,6 +57,7 @@ export const endOf = ({ largest, largestExclusive }: TableMeta): Key =>
 
 /** The smallest range that contains all of these tables. There must be at least one. */
 export function hullOf(tables: readonly TableMeta[]): KeyRange {
+  assert(tables.length > 0, "a hull has a table");
   let { smallest: start } = tables[0]!;
   let end = endOf(tables[0]!);
   for (const table of tables) {

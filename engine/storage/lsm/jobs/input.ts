@@ -2,6 +2,7 @@
  * A job's input from one run. It makes one forward pass, block by block, and reads nothing that a
  * newer range tombstone hides. A table is opened only on request, so that it can be kept unread.
  */
+import { assert } from "../../../base/assert.ts";
 import { EMPTY_KEY, inRange } from "../../../base/bytes.ts";
 import type { KeyRange } from "../../../base/range.ts";
 import { BlockEntries } from "../../table/block-entries.ts";
@@ -61,6 +62,7 @@ export class JobInput {
 
   /** Moves to the first entry of the closed table, or of the next block. */
   nextBlock(): void {
+    assert(this.valid, "an input does not move past its end or its damage");
     if (this.closed !== undefined) this.blocks = this.blocksOf(this.closed);
     this.closed = undefined;
     if (this.blocks!.next().done !== true) return;
@@ -69,6 +71,7 @@ export class JobInput {
   }
 
   next(): void {
+    assert(this.valid && this.closed === undefined, "only an open table has a next entry");
     const { entries } = this;
     if (entries.at + 1 < entries.count) entries.moveTo(entries.at + 1);
     else this.nextBlock();

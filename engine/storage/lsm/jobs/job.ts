@@ -94,14 +94,17 @@ function* flush({ memtable, sliceBytes }: FlushJob, output: JobOutput): Slices<v
     const isNeeded = tombstoneRule(false, rangeTombstones);
     output.begin(cf, rangeTombstones, families.length - 1 - i);
     const cursor = new MemtableBytes(memtable, cf);
+    let unread = memtable.entries[cf].size;
     let work = 0;
     for (let entry = cursor.next(); entry !== undefined; entry = cursor.next()) {
+      unread -= 1;
       if (isNeeded(entry)) output.add(entry);
       work += workOf(entry);
       if (work < sliceBytes) continue;
       work = 0;
       yield output.slice();
     }
+    assert(unread === 0, "a flush reads every entry of its memtable");
     output.end();
     yield output.slice();
   }

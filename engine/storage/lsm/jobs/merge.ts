@@ -2,6 +2,7 @@
  * Merges runs into a job's output, at the least cost for each part: a table that nothing overlaps
  * is kept as it is, such a block is copied, and other entries are compared and copied as bytes.
  */
+import { assert } from "../../../base/assert.ts";
 import { compareKeys, type EntryBytes, KeyBytes } from "../../table/entry-bytes.ts";
 import type { BlockEntries } from "../../table/block-entries.ts";
 import type { TableDamage, TableMeta } from "../../table/types.ts";
@@ -83,6 +84,7 @@ export class RunMerge {
   private writeUpTo(input: JobInput, bound: KeyBytes | undefined, bytes: number): number {
     const { output, rules } = this;
     const { entries } = input;
+    assert(input.valid && input.closed === undefined, "a merge writes entries of an open table");
     const { count, block } = entries;
     if (entries.at === 0 && block !== undefined && entries.endsBefore(bound)) {
       entries.retain(rules.writes);

@@ -118,6 +118,8 @@ export class JobOutput {
     for (let i = this.cut; i < cuts.length && cuts[i]!.key <= table.largest; i++)
       if (cuts[i]!.type !== "boundary") return false;
     if (!this.closeBefore(table.smallest)) return false;
+    assert(this.writer === undefined, "a kept table follows finished tables");
+    assert(table.cf === this.cf, "a run has tables of one family");
     this.tables.push(table);
     this.keptBytes += table.size;
     this.sinceBoundary += dataSizeOf(table);
@@ -130,6 +132,7 @@ export class JobOutput {
       if (type === "exact" && this.rangeTombstones.length > 0) this.closeBefore(key);
     if (this.rangeTombstones.length > 0) this.writer ??= this.opened();
     if (this.writer !== undefined) this.close(EMPTY_KEY);
+    assert(this.rangeTombstones.length === 0, "every range tombstone of a run is in a table");
   }
 
   /** Returns the disk operations since the last call. Their bytes are valid until the next add. */
@@ -187,6 +190,7 @@ export class JobOutput {
   }
 
   private opened(): TableWriter {
+    assert(this.writer === undefined, "a job writes one table at a time");
     assert(this.hasNumbers(1), "a job has numbers for its tables");
     const { job, host, buffers, cf } = this;
     this.number = job.firstNumber + this.used;

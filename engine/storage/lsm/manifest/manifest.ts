@@ -58,6 +58,7 @@ export const isRewriteDue = ({ size, baseBytes }: ManifestFile, manifestBytes: n
 
 /** Appends `edit`. The remains of a failed edit are first truncated, and the truncation synced. */
 export function appendEdit(manifest: ManifestFile, edit: ManifestEdit, wire: Wire): ManifestWrite {
+  assert(manifest.size >= HEADER_BYTES + manifest.baseBytes, "an edit follows the complete state");
   const file = manifestFile(manifest.number);
   const sequence = manifest.sequence + 1;
   const bytes = encodeFrame(manifest.seed, sequence, manifest.size, encodeEdit(edit, wire));

@@ -3,6 +3,7 @@
  * compaction's result, or a trivial move or drop. Pending quarantines and changes to the staged
  * tables are added to any edit.
  */
+import { assert } from "../../../base/assert.ts";
 import { idKey } from "../../../base/big-endian.ts";
 import { equalBytes } from "../../../base/bytes.ts";
 import type { RegionId } from "../../../base/ids.ts";
@@ -66,6 +67,10 @@ export function choiceEdit(
 
 /** The tables of the oldest layer; undefined until its flush has finished. */
 function readyTables({ flush }: TreeState, layer: Layer): readonly TableMeta[] | undefined {
+  assert(
+    flush.type === "idle" || (layer.type === "memtable" && !isEmpty(layer.memtable)),
+    "only the oldest layer is flushed",
+  );
   if (layer.type === "ingested") return layer.tables;
   if (isEmpty(layer.memtable)) return [];
   return flush.type === "ready" ? flush.tables : undefined;
@@ -165,10 +170,9 @@ function compactionEdit(now: TreeState, running: RunningCompaction): ManifestEdi
   // An edit adds to the top of level 0. To keep a rewritten table's place, newer ones are added
   // again.
   const all = tablesAt(now.version, merge.cf, 0);
-  const newer = all.slice(
-    0,
-    all.findIndex(({ number }) => number === removed[0]?.number),
-  );
+  const place = all.findIndex(({ number }) => number === removed[0]?.number);
+  assert(place >= 0, "a table that is rewritten within level 0 is still there");
+  const newer = all.slice(0, place);
   return {
     ...plainEdit(now),
     added: [...newer.map((table) => ({ level, table })), ...added],

@@ -159,6 +159,7 @@ function room(arena: Arena, size: number): number {
   if (size > LARGEST_SHARED) return addChunk(arena, size) * CHUNK;
   if (arena.used + size > arena.chunks[arena.filling]!.length) refill(arena, size);
   const start = arena.used;
+  assert(start + size <= CHUNK, "a shared record ends within its chunk");
   arena.used = start + size;
   return arena.filling * CHUNK + start;
 }

@@ -6,6 +6,7 @@
  * below it is a plain ordered map. Overwritten values stay in the arena for the memtable's
  * lifetime, and count towards its size.
  */
+import { assert } from "../../../base/assert.ts";
 import { EMPTY_KEY } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
 import * as tree from "../../../base/tree.ts";
@@ -85,6 +86,7 @@ export class MemtableEdit {
   private bytes: number;
   private hasDeletes: boolean;
   private generation: number;
+  private isDone = false;
 
   /** `older` are the sources below `base`. */
   constructor(base: Memtable, older: Older) {
@@ -145,6 +147,9 @@ export class MemtableEdit {
 
   /** The new memtable. The edit must not be used afterwards. */
   done(): Memtable {
+    assert(!this.isDone, "an edit ends once");
+    assert(this.bytes >= 0, "a memtable gives back only the bytes that it has counted");
+    this.isDone = true;
     const { base, edits } = this;
     return {
       entries: {
@@ -185,6 +190,7 @@ export class MemtableEdit {
   }
 
   private edit(cf: ColumnFamily): tree.Edit<Slot> {
+    assert(!this.isDone, "a memtable does not change once readers can have it");
     const open = this.edits[cf];
     if (open !== undefined) return open;
     if (cf === "write") this.takeIndex();
@@ -194,6 +200,7 @@ export class MemtableEdit {
   /** Takes over the index for this edit, if it was valid for the base memtable. */
   private takeIndex(): void {
     const { newest, generation } = this.base;
+    assert(generation <= newest.generation, "no memtable is newer than its index");
     if (newest.generation === generation) this.generation = newest.generation += 1;
     else this.generation = NO_GENERATION;
   }

@@ -10,6 +10,7 @@
  * For each filter key, the index has the smallest key that was ever put or deleted. If that key is
  * deleted, its successor is unknown, so lookups return `UNSURE` until it or a smaller key is put.
  */
+import { assert } from "../../../base/assert.ts";
 import { EMPTY_BYTES } from "../../../base/bytes.ts";
 import type { Key } from "../../../base/bytes.ts";
 import { EntryBytes } from "../../table/entry-bytes.ts";
@@ -67,6 +68,7 @@ export class NewestIndex {
 
   /** Records a put of `key`, which is stored at `slot`. Returns whether its filter key is new. */
   put(key: Key, slot: Slot): boolean {
+    assert(slot > 0, "a put has a value in the arena");
     if (slot > MAX_SLOT) this.isOverrun = true;
     if (this.isOverrun) {
       this.oldestHigh = 0;
@@ -128,6 +130,8 @@ export class NewestIndex {
   }
 
   private add(bucket: number, slot: Slot): void {
+    assert(this.buckets[bucket + 1] === NONE, "a new key takes an empty bucket");
+    assert(slot !== NONE && Math.abs(slot) <= MAX_SLOT, "a slot fits its bucket");
     this.buckets[bucket] = this.hash.line;
     this.buckets[bucket + 1] = slot;
     this.count += 1;

@@ -223,16 +223,19 @@ class Source {
   }
 
   next(): void {
+    assert(this.valid, "only a valid source moves forward");
     this.cursor.next();
     this.settleForward();
   }
 
   previous(): void {
+    assert(this.valid, "only a valid source moves backward");
     this.cursor.previous();
     this.settleBackward();
   }
 
   drain(sink: Sink, bound: Key): void {
+    assert(this.valid, "only a valid source is drained");
     const nextHidden = this.hiddenRanges.find(({ start }) => start > this.key);
     drainCursor(this.cursor, sink, lesserBound(bound, nextHidden?.start));
     this.settleForward();

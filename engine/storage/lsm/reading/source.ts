@@ -185,7 +185,8 @@ export class RunEntries implements EntryCursor {
   }
 
   drain(sink: Sink, bound: Key): void {
-    const here = this.here!;
+    const { here } = this;
+    assert(here !== undefined, "only a valid cursor is drained");
     drainCursor(here, sink, bound);
     if (!here.valid) this.enterForward(this.at + 1, EMPTY_KEY);
   }
@@ -219,6 +220,7 @@ export class RunEntries implements EntryCursor {
   /** A cursor over table `index`; undefined if its Bloom filter excludes the filter key. */
   private opened(index: number): EntryCursor | undefined {
     if (index === this.at) return this.open;
+    assert(index >= this.from && index < this.to, "a cursor opens only tables within its bounds");
     const table = this.run[index]!;
     const wanted = this.filterKey === undefined || this.tables.mayContain(table, this.filterKey);
     this.at = index;
