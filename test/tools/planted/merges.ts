@@ -65,7 +65,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
       {
         file: "engine/region/merge-apply.ts",
         find: "import { destroy }",
-        replace: "import { append } from '../../raft/log.ts';\nimport { destroy }",
+        replace: "import { append } from '../raft/log.ts';\nimport { destroy }",
       },
     ],
     scenarios: ["missed-merges"],
