@@ -204,7 +204,7 @@ function ofPrewritten(work: Work, request: CheckTxnStatusRequest, lock: Lock): S
 function push({ draft }: Work, request: CheckTxnStatusRequest, lock: Lock): Status {
   assert(
     lock.secondaries === undefined || request.forceSyncCommit,
-    "the lock of an async commit is not pushed",
+    "the lock of an asynchronous commit is not pushed",
   );
   const callerStartTs = Timestamp(request.callerStartTs);
   // A read at `MAX_TIMESTAMP` is ordered before any uncommitted transaction, without a push.
