@@ -51,7 +51,7 @@ export const maxTimestamp = (a: Timestamp, b: Timestamp): Timestamp => (a > b ? 
 
 /** The timestamp after `timestamp`, which must not be the greatest. */
 export function nextTimestamp(timestamp: Timestamp): Timestamp {
-  assert(timestamp < MAX_U64, "no timestamp comes behind the greatest");
+  assert(timestamp < MAX_U64, "no timestamp comes after the greatest");
   return (timestamp + 1n) as Timestamp;
 }
 
