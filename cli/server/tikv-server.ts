@@ -11,7 +11,6 @@ import {
   missingStoresProblem,
   type StoreCount,
 } from "../../server/supervisor/layout.ts";
-import { printError } from "../../runtime/nonblocking.ts";
 import { RUTILE_VERSION } from "../../runtime/version.ts";
 import { configInfo, sampleConfig } from "./config-output.ts";
 import { as, loadConfig, reportCheck, withoutEmpty } from "../common/flags.ts";
@@ -94,13 +93,13 @@ function withAliases(options: Options): Options {
   };
 }
 
-/** Earlier releases started with any label, so one that PD's HTTP API refuses is still used. */
-function warnOfLabels(labels: NonNullable<TikvFlags["labels"]>): void {
-  for (const problem of labels.flatMap((label) => storeLabelProblem(label) ?? [])) {
-    printError(
-      `warning: ${problem} is used as it is, but PD's HTTP API accepts only letters, digits and -_./\n`,
+/** TiKV and PD's HTTP API refuse the same labels. */
+function checkLabels(labels: NonNullable<TikvFlags["labels"]>): void {
+  const [problem] = labels.flatMap((label) => storeLabelProblem(label) ?? []);
+  if (problem !== undefined)
+    refuseUsage(
+      `${problem}: use only letters, digits and -_./, and begin and end its key with a letter or digit`,
     );
-  }
 }
 
 async function run(options: Options): Promise<void> {
@@ -109,7 +108,7 @@ async function run(options: Options): Promise<void> {
     tikvSettings(options, file, 0),
   );
   const { settings } = made;
-  warnOfLabels(options.labels ?? settings.file["server.labels"] ?? []);
+  checkLabels(options.labels ?? settings.file["server.labels"] ?? []);
   if (options.configInfo !== undefined) return void process.stdout.write(configInfo(settings));
   const open = openPortProblem([settings.addr, settings.statusAddr], settings.tls, options);
   if (open !== undefined) refuseUsage(open);

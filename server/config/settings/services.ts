@@ -30,8 +30,8 @@ export const ADDRESS_SETTINGS = {
     kind: "labels",
     defaultText: "no labels",
     meaning: [
-      'where the store is, as `{ zone = "a", host = "b7" }`. Use letters, digits and `-_./`, as',
-      "PD's HTTP API requires; others get a warning",
+      'where the store is, as `{ zone = "a", host = "b7" }`. Only letters, digits and `-_./` are',
+      "accepted",
     ],
   },
   "server.enable-overload-control": {

@@ -77,6 +77,7 @@ test("wrong usage is one line that names what is wrong, with status 2", async ()
     [["pd-server", "--data-dri", "x"], /^error: unknown option '--data-dri' \(did .*--data-dir/],
     [["nonsense"], /^error: unknown command 'nonsense'\n$/],
     [["tikv-server", "--addr", "nowhere"], /^error: .*'nowhere'.* "host:port"\.\n$/],
+    [["tikv-server", "--labels", "zone=a b"], /^error: invalid label "zone=a b": use only .*\n$/],
     [["tikv-server", "extra"], /^error: too many arguments.*\n$/],
     [["playground", "--stores", "0"], /^error: .* whole number from 1 to 16\.\n$/],
     [["pd-server", "--initial-cluster", "x"], /^error: --initial-cluster must have .* not x\n$/],
