@@ -1,7 +1,6 @@
 /** Which certificates a port admits, and what is said before and after one expires. */
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { generate } from "selfsigned";
 import * as assert from "uvu/assert";
 import { reachCluster } from "../../../cli/common/pd-http.ts";
 import { certificateWarnings } from "../../../cli/ctl/live/certificates.ts";
@@ -16,28 +15,30 @@ import type { Listener } from "../../../runtime/network/demux.ts";
 import { connectTo } from "../../../runtime/network/tls.ts";
 import type { NodeTls } from "../../../runtime/network/tls.ts";
 import { afterRun, suite } from "../../harness.ts";
-import { makeCertificates } from "../../rig/runtime/certificates.ts";
+import {
+  type AltName,
+  certify,
+  type Identity,
+  makeCertificates,
+} from "../../rig/runtime/certificates.ts";
 
 const test = suite("runtime/network: certificates");
 const DAY_MS = 86_400_000;
 const NOW_MS = Math.floor(Date.now() / 1000) * 1000;
-const LOOPBACK = { type: 7, ip: "127.0.0.1" } as const;
-
-type AltName = { type: 1 | 2 | 6; value: string } | { type: 7; ip: string };
-type Pems = { readonly cert: string; readonly private: string };
+const LOOPBACK = { type: "ip", value: "127.0.0.1" } as const;
 
 /** Valid from a year ago for `days` more. Without `issuer` it is an authority. */
-const make = (name: string, days: number, issuer?: Pems, altNames?: AltName[]): Promise<Pems> =>
-  generate([{ name: "commonName", value: name }], {
-    keyType: "ec",
-    algorithm: "sha256",
-    notBeforeDate: new Date(NOW_MS - 365 * DAY_MS),
-    notAfterDate: new Date(NOW_MS + days * DAY_MS),
-    ...(issuer && { ca: { cert: issuer.cert, key: issuer.private } }),
-    extensions: [
-      { name: "basicConstraints", cA: issuer === undefined },
-      ...(altNames ? [{ name: "subjectAltName" as const, altNames }] : []),
-    ],
+const make = (
+  name: string,
+  days: number,
+  issuer?: Identity,
+  altNames?: AltName[],
+): Promise<Identity> =>
+  certify(name, {
+    notBefore: new Date(NOW_MS - 365 * DAY_MS),
+    notAfter: new Date(NOW_MS + days * DAY_MS),
+    issuer,
+    altNames,
   });
 
 const authority = await make("authority", 1000);
@@ -78,19 +79,19 @@ test("a port admits the alternative names that contain an allowed one", async ()
   const allowedAltNames = ["app.example", "spiffe://prod/", "10.0.0.7", "fd00::a"];
   const server = { ...(await tlsOf("node", 100, [LOOPBACK])), allowedAltNames };
   const cases: readonly (readonly [AltName[] | undefined, boolean])[] = [
-    [[LOOPBACK, { type: 2, value: "app.example" }], true],
-    [[{ type: 6, value: "spiffe://prod/a,b" }], true],
-    [[{ type: 7, ip: "10.0.0.7" }], true],
-    [[{ type: 7, ip: "fd00::a" }], true],
-    [[{ type: 2, value: "other.example" }], false],
-    [[{ type: 1, value: "a, DNS:app.example" }], false],
+    [[LOOPBACK, { type: "dns", value: "app.example" }], true],
+    [[{ type: "url", value: "spiffe://prod/a,b" }], true],
+    [[{ type: "ip", value: "10.0.0.7" }], true],
+    [[{ type: "ip", value: "fd00::a" }], true],
+    [[{ type: "dns", value: "other.example" }], false],
+    [[{ type: "email", value: "a, DNS:app.example" }], false],
     [undefined, false],
   ];
   for (const [names, isAdmitted] of cases) {
     const verdict = await verdictOn(server, await tlsOf("app.example", 100, names));
     assert.match(verdict, isAdmitted ? /^admitted$/ : /cert-allowed-san/, JSON.stringify(names));
   }
-  const app = await tlsOf("app", 100, [{ type: 2, value: "app.example" }]);
+  const app = await tlsOf("app", 100, [{ type: "dns", value: "app.example" }]);
   assert.is(await verdictOn({ ...server, allowedNames: ["app"] }, app), "admitted");
   assert.match(await verdictOn({ ...server, allowedNames: ["ap"] }, app), /app, is not allowed/);
 });

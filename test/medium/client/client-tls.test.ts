@@ -1,34 +1,15 @@
 /** The gRPC client over TLS, against grpc-js with certificates of its own. */
 import * as grpc from "@grpc/grpc-js";
-import { generate } from "selfsigned";
 import * as assert from "uvu/assert";
 import { ClientError, connectRaw } from "../../../client/index.ts";
 import { createGrpcClient } from "../../../runtime/grpc/client.ts";
 import type { TlsOptions } from "../../../runtime/grpc/client.ts";
 import { suite } from "../../harness.ts";
+import { type Identity, identityOf } from "../../rig/runtime/certificates.ts";
 import { ECHO_SERVICE } from "../../rig/runtime/echo-service.ts";
 
 const test = suite("runtime/grpc client: tls");
 const { Unary } = ECHO_SERVICE.methods;
-
-interface Identity {
-  readonly cert: string;
-  readonly private: string;
-}
-
-/** A certificate that vouches for itself, of a host that is called so. */
-const identityOf = (host: string): Promise<Identity> =>
-  generate([{ name: "commonName", value: host }], {
-    keyType: "ec",
-    algorithm: "sha256",
-    extensions: [
-      { name: "basicConstraints", cA: true },
-      {
-        name: "subjectAltName",
-        altNames: [/^[\d.]+$/.test(host) ? { type: 7, ip: host } : { type: 2, value: host }],
-      },
-    ],
-  });
 
 const codec = {
   requestSerialize: (text: string): Buffer => Buffer.from(text),

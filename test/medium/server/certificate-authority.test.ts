@@ -12,7 +12,6 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { generate } from "selfsigned";
 import * as assert from "uvu/assert";
 import {
   authorityHasKeyIdentifier,
@@ -20,6 +19,7 @@ import {
   issue,
 } from "../../../server/certificates/authority.ts";
 import { afterRun, skip, suite } from "../../harness.ts";
+import { certify } from "../../rig/runtime/certificates.ts";
 
 const test = suite("server/certificates");
 const HOSTS = ["a.example", "127.0.0.1", "::1", "fd00::1:a", "::ffff:10.0.0.1"];
@@ -89,14 +89,7 @@ test("an authority with another kind of key is refused with that kind", async ()
 
 test("an authority as release 0.3.0 made it, without a key identifier, still signs", async () => {
   const directory = newDirectory();
-  const pems = await generate([{ name: "commonName", value: "Rutile CA 01234567" }], {
-    keyType: "ec",
-    algorithm: "sha256",
-    extensions: [
-      { name: "basicConstraints", cA: true, critical: true },
-      { name: "keyUsage", keyCertSign: true, cRLSign: true, critical: true },
-    ],
-  });
+  const pems = await certify("Rutile CA 01234567");
   writeFileSync(join(directory, "ca.pem"), pems.cert);
   writeFileSync(join(directory, "ca-key.pem"), pems.private);
   await issue(directory, NODE);

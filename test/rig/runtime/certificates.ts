@@ -1,8 +1,31 @@
 /** Certificates for nodes and clients of one test, in files as an operator has them. */
+import { createPrivateKey, webcrypto } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { isIP } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { generate } from "selfsigned";
+// The next library needs this polyfill when it loads.
+import "reflect-metadata";
+import * as x509 from "@peculiar/x509";
+
+export type AltName = x509.JsonGeneralName;
+
+/** A certificate and its key, in PEM. */
+export interface Identity {
+  readonly cert: string;
+  readonly private: string;
+}
+
+export interface Profile {
+  readonly notBefore?: Date;
+  readonly notAfter?: Date;
+  /** Without one, the certificate is an authority that vouches for itself. */
+  readonly issuer?: Identity | undefined;
+  readonly altNames?: readonly AltName[] | undefined;
+}
+
+const { subtle } = webcrypto;
+const P256 = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 
 export interface Certificates {
   readonly directory: string;
@@ -24,8 +47,8 @@ export async function makeCertificates(
 ): Promise<Certificates> {
   const directory = mkdtempSync(join(tmpdir(), "rutile-tls-"));
   const file = (name: string): string => join(directory, name);
-  const node = await identityOf("127.0.0.1", hosts);
-  const other = await identityOf(client);
+  const node = await identityOf("127.0.0.1", ["127.0.0.1", ...hosts]);
+  const other = await identityOf(client, ["127.0.0.1"]);
   writeFileSync(file("ca.pem"), `${node.cert}\n${other.cert}`);
   writeFileSync(file("node.pem"), node.cert);
   writeFileSync(file("node-key.pem"), node.private);
@@ -40,21 +63,37 @@ export async function makeCertificates(
   };
 }
 
-const identityOf = (
+/** A certificate that vouches for itself, and is valid for `hosts`. */
+export const identityOf = (name: string, hosts: readonly string[] = [name]): Promise<Identity> =>
+  certify(name, {
+    altNames: hosts.map((value) => ({ type: isIP(value) === 0 ? "dns" : "ip", value })),
+  });
+
+/** Makes a key and its certificate. Unlike `rutile cert`, it adds no key identifiers or usages. */
+export async function certify(
   name: string,
-  hosts: readonly string[] = [],
-): Promise<{ cert: string; private: string }> =>
-  generate([{ name: "commonName", value: name }], {
-    keyType: "ec",
-    algorithm: "sha256",
+  { issuer, altNames, ...validity }: Profile = {},
+): Promise<Identity> {
+  const keys = await subtle.generateKey(P256, true, ["sign", "verify"]);
+  const subject = [{ CN: [name] }];
+  const certificate = await x509.X509CertificateGenerator.create({
+    ...validity,
+    subject,
+    issuer: issuer === undefined ? subject : new x509.X509Certificate(issuer.cert).subjectName,
+    publicKey: keys.publicKey,
+    signingKey:
+      issuer === undefined
+        ? keys.privateKey
+        : createPrivateKey(issuer.private).toCryptoKey(P256, false, ["sign"]),
+    signingAlgorithm: P256,
     extensions: [
-      { name: "basicConstraints", cA: true },
-      {
-        name: "subjectAltName",
-        altNames: [
-          { type: 7, ip: "127.0.0.1" },
-          ...hosts.map((value) => ({ type: 2 as const, value })),
-        ],
-      },
+      new x509.BasicConstraintsExtension(issuer === undefined),
+      ...(altNames ? [new x509.SubjectAlternativeNameExtension([...altNames])] : []),
     ],
   });
+  const pkcs8 = await subtle.exportKey("pkcs8", keys.privateKey);
+  return {
+    cert: certificate.toString("pem"),
+    private: x509.PemConverter.encode(pkcs8, "PRIVATE KEY"),
+  };
+}
