@@ -10,7 +10,7 @@ import { measurePeers } from "./bulk/peers.ts";
 import { type Cost, measureSteps, type Shape, STEPS } from "./bulk/steps.ts";
 import { printTable } from "./measure.ts";
 import { type Declare, listOption } from "./options.ts";
-import { builtCli, CURRENT_CLI, resolveCommit } from "./released.ts";
+import { builtCli, CURRENT_CLI } from "./released.ts";
 
 interface Options extends Shape {
   readonly against?: string;
@@ -40,7 +40,7 @@ async function run(options: Options): Promise<void> {
   const root = mkdtempSync(resolve(options.directory, "bulk-"));
   process.on("exit", () => rmSync(root, { recursive: true, force: true, maxRetries: 10 }));
   const { against } = options;
-  const other = against === undefined ? undefined : builtCli(resolveCommit(against) ?? against);
+  const other = against === undefined ? undefined : builtCli(against);
   if (against !== undefined && other === undefined) throw new Error(`${against} is not a commit`);
   const costsOf = async (cli: string): Promise<ReadonlyMap<string, number>> => {
     const small = await measureSteps(cli, root, { ...options, mib: SMALL_MIB });

@@ -4,7 +4,7 @@ import { IO_METRICS } from "../server/status/io-status.ts";
 
 const SCRAPE_WITHIN_MS = 30_000;
 
-/** The counts since the store's start. Releases up to 0.6.0 have none, and give zeros. */
+/** The counts since the store's start. */
 export async function scrapeIo(statusUrl: string): Promise<IoCounts> {
   const signal = AbortSignal.timeout(SCRAPE_WITHIN_MS);
   const page = await (await fetch(new URL("/metrics", statusUrl), { signal })).text();

@@ -3,14 +3,7 @@
  */
 import { type Command, Option } from "commander";
 import { refuse, whole } from "../cli/common/numbers.ts";
-import {
-  builtCli,
-  CURRENT_CLI,
-  type Release,
-  releasedCli,
-  RELEASES,
-  resolveCommit,
-} from "./released.ts";
+import { builtCli, CURRENT_CLI } from "./released.ts";
 
 /** What a file of this folder exports to be a benchmark: adds its command. */
 export type Declare = (program: Command) => Command;
@@ -40,13 +33,7 @@ export const againstOption = (): Option =>
 export function buildsOf(against: string | undefined, command: Command): Map<string, string> {
   const builds = new Map([["this build", CURRENT_CLI]]);
   if (against === undefined) return builds;
-  const cli = cliOf(against);
+  const cli = builtCli(against);
   if (cli === undefined) command.error(`error: this repository has no commit "${against}"`);
   return builds.set(against, cli);
-}
-
-function cliOf(name: string): string | undefined {
-  if (Object.hasOwn(RELEASES, name)) return releasedCli(name as Release);
-  const commit = resolveCommit(name);
-  return commit === undefined ? undefined : builtCli(commit);
 }

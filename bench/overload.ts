@@ -16,7 +16,7 @@ import { plotOf, printSeries, type Series } from "./overload/report.ts";
 import { measureSpikes, SETTLING_SECONDS, type SpikeOptions } from "./overload/spikes.ts";
 import { type Product, withSystem } from "./overload/systems.ts";
 import { installPython } from "./python.ts";
-import { CURRENT_CLI, releasedCli } from "./released.ts";
+import { CURRENT_CLI, LAST_RELEASE, releasedCli } from "./released.ts";
 
 interface Options extends SpikeOptions, BatchOptions {
   readonly only: readonly string[];
@@ -31,8 +31,7 @@ interface Options extends SpikeOptions, BatchOptions {
 }
 
 /** The last release whose stores have no admission control. */
-const RELEASE = "0.9.0";
-const SYSTEMS = ["current", RELEASE, "0.10.0", "etcd"];
+const SYSTEMS = ["current", LAST_RELEASE, "etcd"];
 const MAX_FACTOR = 100;
 const PYTHON_GENERATOR = new URL("../../bench/overload/python/main.py", import.meta.url);
 
@@ -46,9 +45,11 @@ interface Generator {
 export const declare: Declare = (program) =>
   program
     .command("overload")
-    .description(`load above the capacity, and calls beside a batch job, with ${RELEASE} and etcd`)
+    .description(
+      `load above the capacity, and calls beside a batch job, with ${LAST_RELEASE} and etcd`,
+    )
     .addOption(listOption("--only", ["spikes", "batch"]))
-    .addOption(listOption("--systems", SYSTEMS).default(["current", RELEASE, "etcd"]))
+    .addOption(listOption("--systems", SYSTEMS).default(["current", LAST_RELEASE, "etcd"]))
     .addOption(
       listOption("--clients", ["node", "go", "go-timeout", "python"]).default(["node", "go"]),
     )
@@ -113,7 +114,7 @@ async function productOf(name: string, options: Options, command: Command): Prom
   const settings = assumeDeadline ? `server.assumed-deadline = "${deadline}ms"\n` : "";
   if (name === "current")
     return { type: "rutile", name: "this build", path: CURRENT_CLI, settings };
-  if (name === RELEASE || name === "0.10.0") {
+  if (name === LAST_RELEASE) {
     const path = releasedCli(name) ?? command.error(`error: this repository lacks release ${name}`);
     return { type: "rutile", name, path };
   }

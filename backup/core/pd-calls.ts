@@ -131,9 +131,7 @@ export async function timestampAbove(
     );
   } catch (error) {
     if (!(error instanceof BackupError) || !isTooFarAhead(error.message)) throw error;
-    const remedy = allowFarAhead
-      ? "Upgrade the placement members: up to release 0.5.0, they cannot move that far"
-      : "The cluster's time cannot be moved back: accept that with --allow-early-expiry";
+    const remedy = "The cluster's time cannot be moved back: accept that with --allow-early-expiry";
     refuse(`the backup is from a clock that is ahead: ${error.message}. ${remedy}`);
   }
   return cluster.placement.timestamp(backoff);

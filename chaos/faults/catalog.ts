@@ -269,7 +269,7 @@ export const CATALOG: Readonly<Record<Kind, KindRecord>> = {
         act: "busy",
         weight: 0.4,
         at: () => true,
-        costMs: { go: 1500, rutile: 1500, oldRutile: 1500, rust: 100, java: 1500, other: 1500 },
+        costMs: { go: 1500, rutile: 1500, rust: 100, java: 1500, other: 1500 },
       },
     ],
   },

@@ -48,7 +48,7 @@ export class Defects {
     const { call, client } = exchange;
     // Clients do not call a follower of PD.
     if (stops !== undefined) this.#hasOutage ||= stops.nodes !== "stores" && variant !== "follower";
-    if (kind === "late-write" && variant === "key" && client !== "rutile" && client !== "oldRutile")
+    if (kind === "late-write" && variant === "key" && client !== "rutile")
       this.#met.add("lateWrite");
     if (group === "call-failures" && call.method === "KvPrewrite")
       this.#hasCutAsynchronous ||= call.request.useAsyncCommit;

@@ -15,11 +15,8 @@ import { hasSucceeded } from "../../sim/frontends/proptest/calls/requests.ts";
 export type Outcome = UnaryResult<unknown>;
 export type Failure = Extract<Outcome, { ok: false }>;
 
-/**
- * The clients that repeat calls in different ways. Python's client wraps Rust's. `oldRutile` is
- * `rutile/client` up to release 0.12.0.
- */
-export type Client = "go" | "rust" | "java" | "rutile" | "oldRutile" | "other";
+/** The clients that repeat calls in different ways. Python's client wraps Rust's. */
+export type Client = "go" | "rust" | "java" | "rutile" | "other";
 
 export interface Exchange {
   readonly call: TikvCall;
@@ -54,7 +51,6 @@ const REPEATS_LIKE: Readonly<Record<ClientName, Client>> = {
   java: "java",
   c: "other",
   rutile: "rutile",
-  "rutile-0.12": "oldRutile",
   other: "other",
 };
 

@@ -7,6 +7,8 @@ import {
   TIKV_SERVICE,
 } from "../../engine/protocol/services.ts";
 import { choosing, type Handler } from "../../runtime/grpc/server-call.ts";
+import { LATEST_LEVEL } from "../../engine/base/features.ts";
+import { withoutOldClients } from "../../server/service/old-clients.ts";
 import { createGrpcServer, type GrpcServer, limitsFor } from "../../runtime/grpc/server.ts";
 import { createBatchHandler } from "../../server/service/batch-commands.ts";
 import { createServiceHandler, interning } from "../../server/service/handler.ts";
@@ -39,12 +41,16 @@ export function createServer(hosts: Hosts, memoryBytes: number): GrpcServer {
   );
   const batchPath = TIKV_SERVICE.methods.BatchCommands.path;
   return createGrpcServer({
-    services: [
-      { service: PD_SERVICE, handler: placement },
-      { service: KEYSPACE_SERVICE, handler: placement },
-      { service: TIKV_SERVICE, handler: waking((path) => (path === batchPath ? batch : single)) },
-      { service: CHANGE_DATA_SERVICE, handler: waking(() => store.streams) },
-    ],
+    // An embedded database takes the latest level when it opens.
+    services: withoutOldClients(
+      () => LATEST_LEVEL,
+      [
+        { service: PD_SERVICE, handler: placement },
+        { service: KEYSPACE_SERVICE, handler: placement },
+        { service: TIKV_SERVICE, handler: waking((path) => (path === batchPath ? batch : single)) },
+        { service: CHANGE_DATA_SERVICE, handler: waking(() => store.streams) },
+      ],
+    ),
     ...limitsFor(memoryBytes),
   });
 }

@@ -17,7 +17,7 @@ export const BASE_LEVEL: FeatureLevel = 1;
 /** The lowest level that a node of this build writes and speaks. Release 0.11.0 began it. */
 export const OLDEST_LEVEL: FeatureLevel = 11;
 /** The highest level that this build supports. */
-export const LATEST_LEVEL: FeatureLevel = 12;
+export const LATEST_LEVEL: FeatureLevel = 13;
 
 /** The level that each feature needs. That of a released feature never changes. */
 const FEATURES = {
@@ -64,6 +64,8 @@ const FEATURES = {
   whole_routes: 12,
   /** A scan can count its keys, and a prewrite can delete the keys of a range. */
   range_calls: 12,
+  /** Nodes refuse the clients and commands of releases before 0.13.0. */
+  oldest_client: 13,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

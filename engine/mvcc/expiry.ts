@@ -7,8 +7,6 @@ import { PHYSICAL_COUNT, physicalOf, type Timestamp } from "../base/timestamp.ts
 import { type Mutation, Op, OpName } from "../protocol/gen/kvrpcpb.ts";
 
 export const NEEDS_LEVEL = "values that expire need feature level 4: upgrade all nodes";
-export const OLD_BACKUP =
-  "the cluster has values that expire, and this backup command would save them without their expiry: use release 0.4.0 or later";
 
 export interface Expiring {
   /** Unix milliseconds, as in the physical component of a timestamp; 0 for never. */

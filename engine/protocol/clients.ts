@@ -74,7 +74,7 @@ export interface Habits {
 }
 
 export type ClientName =
-  "rust-0.1" | "rust-0.3" | "rust-0.4" | "go" | "java" | "c" | "rutile" | "rutile-0.12" | "other";
+  "rust-0.1" | "rust-0.3" | "rust-0.4" | "go" | "java" | "c" | "rutile" | "other";
 
 export interface KnownClient {
   readonly name: ClientName;
@@ -187,8 +187,6 @@ const CLIENTS: readonly Row[] = [
   },
   { name: "c", agent: /\bgrpc-c(\+\+)?\//, ...PLAIN },
   { name: "rutile", agent: /^rutile\//, ...PLAIN },
-  // `rutile/client` up to release 0.12.0.
-  { name: "rutile-0.12", agent: /^rutile$/, ...PLAIN },
 ];
 
 const OTHER: KnownClient = { name: "other", ...PLAIN };

@@ -13,6 +13,8 @@ export interface RpcCall {
     readonly serverStreaming: boolean;
   };
   readonly connection: { readonly outbox: { readonly unsentBytes: number } };
+  /** The header `user-agent`. */
+  readonly agent?: string | undefined;
   /** Undefined if the client has none. */
   readonly traits?: Traits | undefined;
   /** This time is on the clock of the server's timers. */

@@ -17,10 +17,7 @@ import type { Status } from "./status.ts";
 import { formatTimeout } from "./timeout.ts";
 import type { TlsOptions, TlsSource } from "./tls-options.ts";
 
-/**
- * Releases up to 0.12.0 send `rutile`. By the number, the relay of `rutile chaos` knows that it can
- * end the repeats of a call early.
- */
+/** Releases up to 0.12.0 send `rutile`, which nodes refuse (`engine/service/oldest-client.ts`). */
 const USER_AGENT = "rutile/2";
 
 export interface CallOptions {

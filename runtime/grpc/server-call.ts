@@ -77,6 +77,10 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
     this.#reader = new MessageReader(route.maxMessageBytes, true);
   }
 
+  get agent(): string | undefined {
+    return this.headers["user-agent"];
+  }
+
   get ended(): boolean {
     return this.#ended;
   }

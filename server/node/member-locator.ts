@@ -114,7 +114,7 @@ export class MemberLocator {
         for (const hint of list(member["peer_urls"], "peer_urls", string)) this.#addHint(hint);
       return reply;
     } catch {
-      // No member listens there, or one of a release before 0.8.0.
+      // No member listens there.
       return undefined;
     }
   }

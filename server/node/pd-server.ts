@@ -23,6 +23,7 @@ import type { Collector } from "./collector.ts";
 import { HeatRecorder } from "../dashboard/heat-recorder.ts";
 import type { Driver } from "../../runtime/driver.ts";
 import { createGrpcServer } from "../../runtime/grpc/server.ts";
+import { withoutOldClients } from "../service/old-clients.ts";
 import type { GrpcServer } from "../../runtime/grpc/server.ts";
 import { createHealth } from "../service/health.ts";
 import type { Health } from "../service/health.ts";
@@ -299,7 +300,7 @@ class Member {
       { service: HEALTH_SERVICE, handler: this.#health.handler },
     ]);
     return createGrpcServer({
-      services: this.#lookups.before(services),
+      services: withoutOldClients(() => this.#catalog().level, this.#lookups.before(services)),
       maxMessageBytes: MAX_MESSAGE_BYTES,
       rejected: rejectionLog(this.#logger),
       observe: ({ path, clientStreaming }, code, milliseconds) => {

@@ -28,6 +28,7 @@ import type { FileDisk } from "../../runtime/files/disk.ts";
 import type { Driver } from "../../runtime/driver.ts";
 import { choosing } from "../../runtime/grpc/server-call.ts";
 import { createGrpcServer, limitsFor, type GrpcServer } from "../../runtime/grpc/server.ts";
+import { withoutOldClients } from "../service/old-clients.ts";
 import { createHealth, type Health } from "../service/health.ts";
 import { createHttpServer, type HttpServer } from "../../runtime/http/server.ts";
 import { describeError, type Logger } from "../../runtime/log.ts";
@@ -296,13 +297,14 @@ class Store {
     );
     const batchPath = TIKV_SERVICE.methods.BatchCommands.path;
     const handler = choosing(({ method }) => (method.path === batchPath ? batch : single));
+    const services = this.guard.services([
+      { service: TIKV_SERVICE, handler: this.#forwarder.before(handler) },
+      { service: CHANGE_DATA_SERVICE, handler: checkingFeatures(this.#host.streams) },
+      ...this.#br.services,
+      { service: HEALTH_SERVICE, handler: this.#health.handler },
+    ]);
     return createGrpcServer({
-      services: this.guard.services([
-        { service: TIKV_SERVICE, handler: this.#forwarder.before(handler) },
-        { service: CHANGE_DATA_SERVICE, handler: checkingFeatures(this.#host.streams) },
-        ...this.#br.services,
-        { service: HEALTH_SERVICE, handler: this.#health.handler },
-      ]),
+      services: withoutOldClients(() => engine.levelsOf(this.#driver.state).active, services),
       ...limitsFor(this.#driver.state.config.throttle.memoryBytes),
       rejected: rejectionLog(this.#logger),
       observe: ({ path, clientStreaming }, code, milliseconds) => {

@@ -127,7 +127,6 @@ async function fetchReport(
       const page = JSON.parse(await pageAt(url, MEMBER_PATH, tls)) as Record<string, unknown>;
       const clientUrls = page["client_urls"];
       if (page["name"] !== name || !Array.isArray(clientUrls)) continue;
-      // Releases up to 0.4.0 report no problems.
       const problems = Object.entries(page["problems"] ?? {}).map(
         ([member, text]) => [member, String(text).slice(0, MAX_PROBLEM_LENGTH)] as const,
       );

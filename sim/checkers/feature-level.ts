@@ -9,6 +9,7 @@ import type { WriteEffect } from "../../engine/storage/disk.ts";
 import { FRAME_BYTES, HEADER_BYTES } from "../../engine/storage/frame.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { LEVEL_11_FORMATS } from "./level-11-formats.ts";
+import { LEVEL_12_FORMATS } from "./level-12-formats.ts";
 import type { LevelFormats, Shape } from "./shapes.ts";
 import { runCodec } from "./failures.ts";
 import { passed, violated } from "./verdict.ts";
@@ -17,7 +18,10 @@ import { goneServers, leftOutOf } from "../cluster/left-out.ts";
 import { on } from "../kernel/run-state.ts";
 import { MESSAGE_SENT, EFFECT_STARTING } from "../kernel/events.ts";
 
-const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([[11, LEVEL_11_FORMATS]]);
+const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([
+  [11, LEVEL_11_FORMATS],
+  [12, LEVEL_12_FORMATS],
+]);
 
 export const isOldBuild = ({ knobs }: World, { config }: Machine): boolean =>
   config.maxLevel === knobs.firstLevel;

@@ -21,8 +21,6 @@ interface Subscription {
   readonly delivery: Delivery;
   readonly regionId: number;
   /** Rutile's clients ask for it. TiKV's expect a `COMMIT` also at or below the checkpoint. */
-  readonly isComplete: boolean;
-  readonly knowsExpiry: boolean;
   readonly hasOldValues: boolean;
   isInitialized: boolean;
   isIdle: boolean;
@@ -76,8 +74,6 @@ export function streamChecker(world: World, client: string): StreamChecker {
       const subscription = {
         delivery,
         regionId,
-        isComplete: request.complete,
-        knowsExpiry: request.knowsExpiry,
         hasOldValues: !request.omitOldValues,
         isInitialized: false,
         isIdle: false,
@@ -121,8 +117,6 @@ function onMessage(all: Map<string, Subscription>, message: ChangeDataEvent): Pr
     }
     const subscription = all.get(`${requestId}/${regionId}`);
     if (subscription === undefined) return [6, `an event of region ${regionId} follows its error`];
-    // Only release 0.3.0 reads this error (`engine/store/feed/old-backups.ts`).
-    if (!subscription.knowsExpiry && event?.case === "error" && idle !== undefined) continue;
     if (subscription.isIdle && event?.case === "entries" && event.value.entries.length > 0)
       return [3, `${subscription.delivery.what} has had rows queued while it counted as idle`];
     subscription.isIdle = idle !== undefined;
@@ -166,7 +160,7 @@ function onRow(subscription: Subscription, row: Event_Row): Problem {
   if (type === PREWRITE || type === ROLLBACK) return undefined;
   const source = type === COMMITTED ? row : open;
   if (source === undefined) return [2, `commits ${what} without its prewrite`];
-  if (type === COMMIT && commitTs <= delivery.from && !subscription.isComplete) return undefined;
+  if (type === COMMIT && commitTs <= delivery.from) return undefined;
   if (commitTs <= delivery.resolvedTs)
     return [1, `commits ${what} at ${commitTs}, after it has resolved ${delivery.resolvedTs}`];
   const { previous, ...change } = changeOf(source, commitTs);

@@ -268,7 +268,6 @@ const POLICY = tuple(
   LABEL_RULES,
 );
 
-const LEVEL = is(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11);
 const ADDRESS = tuple(atom, list(atom), list(atom), atom);
 const PEERS = list(endingWith([atom, atom, is(0, 1, 2)], ADDRESS));
 const WINDOW = [...atoms(3), orNil(flat(2))];
@@ -286,41 +285,43 @@ const PLAIN_COMMAND = either(
   tuple(is(10), ...atoms(3)),
   tuple(is(11, 13), ...atoms(4)),
 );
-const COMMAND = variants({
-  plain: PLAIN_COMMAND,
-  raiseLevel: tuple(is(17), LEVEL),
-  recovery: tuple(
-    is(18),
-    either(
-      tuple(is(0), ...atoms(2)),
-      tuple(is(1, 3), atom),
-      tuple(is(2), list(atom)),
-      tuple(is(4), PAIRS),
+const commandOf = (level: Shape): Shape =>
+  variants({
+    plain: PLAIN_COMMAND,
+    raiseLevel: tuple(is(17), level),
+    recovery: tuple(
+      is(18),
+      either(
+        tuple(is(0), ...atoms(2)),
+        tuple(is(1, 3), atom),
+        tuple(is(2), list(atom)),
+        tuple(is(4), PAIRS),
+      ),
     ),
-  ),
-  policy: tuple(is(20), list(POLICY_CHANGE)),
-  etcd: tuple(is(21), either(tuple(is(0, 1), atom), tuple(is(2, 3), ...atoms(2)))),
-  keyspace: tuple(
-    is(26),
-    either(
-      tuple(is(0), ...atoms(3), PAIRS),
-      tuple(is(1), ...atoms(3)),
-      tuple(is(2), atom, PAIRS, PAIRS),
+    policy: tuple(is(20), list(POLICY_CHANGE)),
+    etcd: tuple(is(21), either(tuple(is(0, 1), atom), tuple(is(2, 3), ...atoms(2)))),
+    keyspace: tuple(
+      is(26),
+      either(
+        tuple(is(0), ...atoms(3), PAIRS),
+        tuple(is(1), ...atoms(3)),
+        tuple(is(2), atom, PAIRS, PAIRS),
+      ),
     ),
-  ),
-  inKeyspace: tuple(is(27), atom, PLAIN_COMMAND),
-  access: tuple(is(36), atom),
-  windowWithOffset: tuple(is(37), ...atoms(2)),
-  window: tuple(is(38), atom, ...WINDOW),
-  moveMember: tuple(is(39), atom, ADDRESS),
-});
-const CATALOG_ENTRY = logEntryOf(
-  encoded(COMMAND),
-  either(
-    bytes(({ length }) => length === 4),
-    encoded(PEERS),
-  ),
-);
+    inKeyspace: tuple(is(27), atom, PLAIN_COMMAND),
+    access: tuple(is(36), atom),
+    windowWithOffset: tuple(is(37), ...atoms(2)),
+    window: tuple(is(38), atom, ...WINDOW),
+    moveMember: tuple(is(39), atom, ADDRESS),
+  });
+const catalogEntryOf = (level: Shape): Shape =>
+  logEntryOf(
+    encoded(commandOf(level)),
+    either(
+      bytes(({ length }) => length === 4),
+      encoded(PEERS),
+    ),
+  );
 const PAGES = list(
   either(
     tuple(is("policy"), POLICY),
@@ -334,40 +335,48 @@ const PAGES = list(
     tuple(is("window"), tuple(...WINDOW)),
   ),
 );
-const CATALOG_HEAD = endingWith([...atoms(6), IDS, IDS, SAFE_POINTS, atom, PEERS], LEVEL, PAGES);
-const CATALOG_CHUNK = encoded(either(CATALOG_HEAD, PAGES));
-/** A catalog of one chunk, or the number and size of its file. */
-const STORED_CATALOG = encoded(either(CATALOG_HEAD, flat(2)));
 /** A message between PD's members may end with the Raft ids of its sender and receiver. */
 const withPeerIds = (...items: readonly Shape[]): Shape =>
   endingWith(items, ...fields("from", "to"));
-const PLACEMENT_MESSAGE = variants({
-  raft: withPeerIds(is(0), raftMessageOf(CATALOG_ENTRY)),
-  snapshot: withPeerIds(is(1), ...fields("term"), SNAPSHOT_METADATA, encoded(CATALOG_HEAD)),
-  hello: endingWith([is(2), atom, atom, PEERS], ADDRESS),
-  chunk: withPeerIds(is(3), ...fields("term"), SNAPSHOT_METADATA, atom, atom, CATALOG_CHUNK),
-  chunkAck: withPeerIds(is(4), ...atoms(3)),
-  clock: tuple(is(5), atom),
-});
 
-export const LEVEL_11_FORMATS: LevelFormats = {
-  store: {
-    message: either(bytes(isAppendBatch), encoded(STORE_MESSAGE)),
-    log: logBatchOf(REGION_ENTRY, SNAPSHOT_HEAD, either(EMPTY_BYTES, REPLICA_META)),
-    manifest: manifestEditOf(REPLICA_META, ...Object.values(OPTIONAL_EDITS)),
-  },
-  placement: {
-    message: encoded(PLACEMENT_MESSAGE),
-    log: logBatchOf(CATALOG_ENTRY, STORED_CATALOG, STORED_CATALOG),
-    manifest: manifestEditOf(STORED_CATALOG),
-  },
-  catalogChunk: CATALOG_CHUNK,
-  fileName: /^((log|table|catalog)-\d{16}|manifest-\d{16}(\.tmp)?|current-\d+-\d+)$/,
+/** The formats of level 11, in which the levels up to `highest` may be named. */
+export function formatsWithLevels(highest: number): LevelFormats {
+  const levels = Array.from({ length: highest }, (_, i) => i + 1);
+  const level = is(...levels);
+  const entry = catalogEntryOf(level);
+  const head = endingWith([...atoms(6), IDS, IDS, SAFE_POINTS, atom, PEERS], level, PAGES);
+  const catalogChunk = encoded(either(head, PAGES));
+  // A catalog of one chunk, or the number and size of its file.
+  const storedCatalog = encoded(either(head, flat(2)));
+  const placementMessage = variants({
+    raft: withPeerIds(is(0), raftMessageOf(entry)),
+    snapshot: withPeerIds(is(1), ...fields("term"), SNAPSHOT_METADATA, encoded(head)),
+    hello: endingWith([is(2), atom, atom, PEERS], ADDRESS),
+    chunk: withPeerIds(is(3), ...fields("term"), SNAPSHOT_METADATA, atom, atom, catalogChunk),
+    chunkAck: withPeerIds(is(4), ...atoms(3)),
+    clock: tuple(is(5), atom),
+  });
+  return {
+    store: {
+      message: either(bytes(isAppendBatch), encoded(STORE_MESSAGE)),
+      log: logBatchOf(REGION_ENTRY, SNAPSHOT_HEAD, either(EMPTY_BYTES, REPLICA_META)),
+      manifest: manifestEditOf(REPLICA_META, ...Object.values(OPTIONAL_EDITS)),
+    },
+    placement: {
+      message: encoded(placementMessage),
+      log: logBatchOf(entry, storedCatalog, storedCatalog),
+      manifest: manifestEditOf(storedCatalog),
+    },
+    catalogChunk,
+    fileName: /^((log|table|catalog)-\d{16}|manifest-\d{16}(\.tmp)?|current-\d+-\d+)$/,
 
-  magic: {
-    // A segment's version is its level plus one.
-    log: ["RUTILEL\x0c"],
-    manifest: ["RUTILEM\x01"],
-    table: ["RUTILET\x01", "RUTILET\x02"],
-  },
-};
+    magic: {
+      // A segment's version is its level plus one. No node writes a level below 11.
+      log: levels.filter((one) => one >= 11).map((one) => `RUTILEL${String.fromCharCode(one + 1)}`),
+      manifest: ["RUTILEM\x01"],
+      table: ["RUTILET\x01", "RUTILET\x02"],
+    },
+  };
+}
+
+export const LEVEL_11_FORMATS: LevelFormats = formatsWithLevels(11);

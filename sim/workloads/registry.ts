@@ -53,3 +53,4 @@ export { RUST_LOOKUPS as W47 } from "./rust-lookups.ts";
 export { COLLECTIONS as W48 } from "./collections/workload.ts";
 export { DEFECTIVE_CLIENTS as W49 } from "./defective-clients/workload.ts";
 export { RANGE_CALLS as W50 } from "./range-calls.ts";
+export { OLD_CLIENTS as W51 } from "./old-clients.ts";

@@ -4,7 +4,7 @@ import * as assert from "uvu/assert";
 import { withNodes } from "../../bench/cluster/nodes.ts";
 import { waitFor } from "../../bench/cluster/processes.ts";
 import { startTidb } from "../../bench/cluster/tidb.ts";
-import { CURRENT_CLI, releasedCli } from "../../bench/released.ts";
+import { CURRENT_CLI, LAST_RELEASE, releasedCli } from "../../bench/released.ts";
 import { LATEST_LEVEL } from "../../engine/base/features.ts";
 import { skip, suite } from "../harness.ts";
 import { session, tidbBinary } from "../rig/tidb/fixture.ts";
@@ -20,9 +20,9 @@ const test = suite("tidb/upgrade");
 
 const PATIENCE_MS = 300_000;
 
-test("TPC-C stays consistent while a cluster of 0.13.0 is upgraded node by node", async () => {
+test("TPC-C stays consistent while a cluster of the last release is upgraded node by node", async () => {
   const [binary, tpcc] = [tidbBinary(), tpccOrSkip()];
-  const released = releasedCli("0.13.0") ?? skip("the history lacks release 0.13.0");
+  const released = releasedCli(LAST_RELEASE) ?? skip("the history lacks the last release");
   await withNodes(async (nodes) => {
     const pd = await nodes.member("pd");
     const stores = await Promise.all(["s1", "s2", "s3"].map((name) => nodes.store(name, [pd])));

@@ -92,8 +92,7 @@ const operate =
 
 /** How long a request may wait for a change without failing its call. */
 function longestWaitMs(exchange: Exchange): number {
-  const isRutile = exchange.client === "rutile" || exchange.client === "oldRutile";
-  const isSwap = isRutile && exchange.call.method === "RawCompareAndSwap";
+  const isSwap = exchange.client === "rutile" && exchange.call.method === "RawCompareAndSwap";
   return Math.min(patienceMs(exchange), isSwap ? RUTILE_SWAP_WAITS_MS : MAX_WAIT_MS);
 }
 

@@ -60,8 +60,6 @@ const GO_UNMARKED: readonly TikvCall["method"][] = [
 const JAVA_GIVES_UP_MS = 2000;
 /** Once its pauses have grown, Java's are longer than this. */
 const JAVA_LEAST_PAUSE_MS = 190;
-/** A little more than the default timeout of `rutile/client`. */
-const RUTILE_HAS_GIVEN_UP_MS = 22_000;
 
 export function regionError({ exchange }: Target, fields: Partial<errors.Error>): Outcome {
   const { make } = TIKV_SERVICE.methods[exchange.call.method].response;
@@ -73,7 +71,6 @@ export function regionError({ exchange }: Target, fields: Partial<errors.Error>)
 export function outagePolicy(target: Target): Policy {
   const { client, call } = target.exchange;
   if (client === "rutile") return rutileCall;
-  if (client === "oldRutile") return oldRutileCall;
   if (client === "go") return target.commits ? goCommit : goCall;
   // The raw scans of Rust's client do not repeat a lost request.
   if (client === "rust") return call.method === "RawScan" ? () => last(LOST) : rustCall;
@@ -84,7 +81,6 @@ export function outagePolicy(target: Target): Policy {
 export function cutCostMs(target: Target): number {
   const policy = outagePolicy(target);
   if (policy === goCall) return GO_GIVES_UP_MS;
-  if (policy === oldRutileCall) return RUTILE_HAS_GIVEN_UP_MS;
   // Java repeats a transaction's get for as long as client-go does.
   if (policy === javaCall && target.exchange.call.method === "KvGet") return GO_GIVES_UP_MS;
   if (policy === javaCall || policy === unknownCall) return JAVA_GIVES_UP_MS;
@@ -123,10 +119,6 @@ const rutileCall: Policy = ({ exchange }) =>
   exchange.isBatched
     ? { type: "fail", outcome: SEND_ALONE, isLast: false }
     : last({ ...LOST, message: OUTAGE_OUTLASTS_CALL });
-
-/** Up to release 0.12.0, `rutile/client` does not know that message, and waits out its timeout. */
-const oldRutileCall: Policy = (_, { firstMs }, nowMs) =>
-  nowMs - firstMs > RUTILE_HAS_GIVEN_UP_MS ? NEW_CALL : AGAIN;
 
 /** After a lost connection, client-go reports any final error of a commit as undetermined. */
 const goCommit: Policy = (target, { count }) =>

@@ -56,7 +56,7 @@ export function runningStore(connection: Connection, text: string): InventorySou
         .replace("a placement member", "a status port");
       throw new CommandError(
         error.status,
-        `store ${name}: ${cause}. --stores takes the status addresses of running stores, of a release after 0.1.0`,
+        `store ${name}: ${cause}. --stores takes the status addresses of running stores`,
       );
     });
     const encoded = typeof reply?.inventory === "string" ? reply.inventory : "";

@@ -34,8 +34,6 @@ export interface MemberProbes {
 
 const POLL_MS = 200;
 const CATCH_UP_POLLS = 10;
-/** A member up to 0.5.0 has polled the others again after so long. */
-const OLD_POLL_MS = 5000;
 const SILENT = "does not answer, or has not joined";
 
 async function call<Request, Response>(
@@ -55,7 +53,7 @@ async function call<Request, Response>(
   );
 }
 
-/** By the member's own reply. Members of 0.4.0 do not know this of each other. */
+/** The problem that a member reports of itself, which the others learn only at their next poll. */
 export const ownProblem = (connection: Connection, url: string): Promise<string | undefined> =>
   statusAt(connection, addressOf(url)).then(
     ({ errors, isLearner }) =>
@@ -149,16 +147,17 @@ export async function memberLinks(
   { address }: Member,
   others: readonly string[],
 ): Promise<Findings<string>> {
-  const ask = (): Promise<Members> =>
-    pdRequest({ ...connection, endpoints: [address] }, "/dashboard/api/members?poll");
-  const reply = await ask()
-    .then((first) => (first.hasPolled ? first : sleep(OLD_POLL_MS).then(ask)))
-    .catch((error: unknown) => {
+  const member = { ...connection, endpoints: [address] };
+  const reply = await pdRequest<Members>(member, "/dashboard/api/members?poll").catch(
+    (error: unknown) => {
       if (!(error instanceof CommandError)) throw error;
       return `the link cannot be verified: ${error.message}`;
-    });
+    },
+  );
   const problemOf = (other: string): string | undefined => {
     if (typeof reply === "string") return reply;
+    if (reply.hasPolled !== true)
+      return "the link cannot be verified: the member's release is too old";
     const isReached = reply.members.some((one) => one.reachable && one.name === shortText(other));
     return isReached ? undefined : "no answer on its peer port";
   };

@@ -1,7 +1,7 @@
 /** Finds why the replicas that a command waits for do not move. */
 import type { Overview, Repairs } from "../../../engine/placement/admin/dashboard-types.ts";
 import { blockingSetting } from "../../../engine/placement/admin/repairs.ts";
-import { HttpFailure, pdRequest } from "../../common/pd-http.ts";
+import { pdRequest } from "../../common/pd-http.ts";
 import type { Session } from "../live/session.ts";
 import { read } from "./api.ts";
 import { fetchSettings } from "./survey.ts";
@@ -28,15 +28,10 @@ export async function stallCauses(
   if (setting !== undefined) return [`nothing moves while ${setting}: see rutile ctl config set`];
   if (!isWaiting) return [];
   const path = `/dashboard/api/repairs${store === undefined ? "" : `?store=${store}`}`;
-  const repairs = await pdRequest<Repairs>(session.connection, path).catch((error: unknown) => {
-    // Releases up to 0.5.0 lack the route.
-    if (error instanceof HttpFailure && error.httpStatus === 404) return undefined;
-    throw error;
-  });
-  if (repairs?.isMoving === true && repairs.obstacle === undefined) return [];
-  const causes = [repairs?.obstacle ?? [], await clusterProblems(session)].flat();
+  const repairs = await pdRequest<Repairs>(session.connection, path);
+  if (repairs.isMoving && repairs.obstacle === undefined) return [];
+  const causes = [repairs.obstacle ?? [], await clusterProblems(session)].flat();
   if (causes.length > 0) return causes;
-  if (repairs === undefined) return ["this placement leader names an obstacle only after a minute"];
   const limits = await read<Record<string, Record<string, number>>>(session, "stores/limit");
   const lowest = Math.min(...Object.values(limits).flatMap((one) => Object.values(one)));
   return [

@@ -231,7 +231,8 @@ export class Assembler {
 
   #commit(subscription: Subscription, key: Key, ts: bigint, change: FeedChange | undefined): void {
     const { span, checkpointTs, lacksPrewrites, missedTs } = subscription;
-    // Up to 0.4.0, a new leader sends the commits that it applies again. They were received before.
+    // A store may apply a commit only after the checkpoint has passed it, as a deposed leader does.
+    // An earlier subscription has received that commit.
     const isReplayed = ts <= checkpointTs && span.resolvedTs === checkpointTs;
     if (ts <= this.#from || isReplayed) return;
     const isLate = ts <= this.position;

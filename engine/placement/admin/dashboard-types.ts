@@ -25,7 +25,7 @@ export interface MemberRow {
 export interface Members {
   readonly self: string;
   readonly members: readonly MemberRow[];
-  /** Set if it has polled the others for this reply, as `?poll` asks. Not up to 0.5.0. */
+  /** Set if it has polled the others for this reply, as `?poll` asks. */
   readonly hasPolled?: true;
 }
 

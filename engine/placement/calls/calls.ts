@@ -13,7 +13,6 @@ import { FAILED_PRECONDITION, UNIMPLEMENTED } from "../../protocol/status.ts";
 import { failure, header, noteProblem, refuse, reply } from "../answer.ts";
 import type { Answer, CallContext } from "../answer.ts";
 import * as cluster from "./cluster.ts";
-import { refuseOldBackup } from "./old-backups.ts";
 import * as etcd from "./etcd.ts";
 import * as keyspace from "./keyspace.ts";
 import * as operators from "./operators.ts";
@@ -159,8 +158,7 @@ export function checkCluster(catalog: Catalog, call: PlacementCall): Answer | un
 export function answer(context: CallContext, call: PlacementCall): Answer {
   const { method } = call;
   const keyCall = etcd.keyCallOf(call);
-  if (keyCall !== undefined)
-    return refuseOldBackup(context.catalog, call) ?? startKeyCall(context, keyCall, call.request);
+  if (keyCall !== undefined) return startKeyCall(context, keyCall, call.request);
   const handler = HANDLERS[method] as
     ((context: CallContext, request: unknown) => Answer) | undefined;
   if (handler === undefined) return refuse(UNIMPLEMENTED, `${method} is not served`);

@@ -82,15 +82,8 @@ export class Rows {
   /** Ends the lock of `write`. False if there is none: it commits in one phase. */
   commit(key: Key, commitTs: Timestamp, write: Write): boolean {
     if (this.#locks.get(key)?.startTs !== write.startTs) return false;
-    const { request, resolvedTs } = this.#subscription;
-    // A deposed leader may apply what its successor has resolved. Rutile's clients up to 0.4.0 fail
-    // at such a commit, and they need only to drop the prewrite.
-    if (request.complete && commitTs <= resolvedTs && resolvedTs === request.checkpointTs)
-      this.unlock(key);
-    else {
-      this.#untrack(key);
-      this.#add(key, COMMIT, write, commitTs, undefined, undefined, 0);
-    }
+    this.#untrack(key);
+    this.#add(key, COMMIT, write, commitTs, undefined, undefined, 0);
     return true;
   }
 

@@ -16,7 +16,6 @@ import { ReadBudget } from "../../storage/read-budget.ts";
 import { chargeWork } from "../reads/work.ts";
 import { damageErrorOf, gcErrorOf } from "./errors.ts";
 import { handleFeedEvents } from "./live.ts";
-import { oldBackupError } from "./old-backups.ts";
 import { advanceRequestedRounds } from "./requested-rounds.ts";
 import { resolveIfReady } from "./resolve.ts";
 import { scanSlice } from "./scan.ts";
@@ -171,8 +170,6 @@ function takeItems(turn: FeedTurn, given: Subscription, message: Message, limit:
 
   const eventOf = (event: Event["event"]): Event =>
     Event.make({ regionId: region, requestId, event });
-  const refusal = oldBackupError(turn, request, entries);
-  if (refusal !== undefined) message.events.push(refusal);
   if (entries.length > 0) message.events.push(eventOf({ case: "entries", value: { entries } }));
   if (resolved !== undefined && batchesResolvedTs) message.resolved.push(resolved);
   else if (resolved !== undefined)

@@ -1,7 +1,7 @@
 /**
  * Tells PD that the cluster has values that expire, once a write or the GC worker has met one. PD
- * keeps that in the store's record, and refuses backup commands that would drop the expiry
- * (`placement/calls/old-backups.ts`).
+ * keeps that in the store's record, and only then lets its oracle lag behind the wall clock
+ * (`placement/clock.ts`).
  */
 import { isExpiringOp } from "../../mvcc/expiry.ts";
 import type { Mutation } from "../../protocol/gen/kvrpcpb.ts";
@@ -11,7 +11,7 @@ import { header } from "./header.ts";
 import { describeStore } from "./registration.ts";
 import type { PdTurn } from "./turn.ts";
 
-export const hasSeenExpiry = ({ pd: { registration } }: PdTurn): boolean =>
+const hasSeenExpiry = ({ pd: { registration } }: PdTurn): boolean =>
   registration.type === "joined" && registration.expiry !== undefined;
 
 export function noteMutations(turn: PdTurn, mutations: readonly Mutation[]): void {

@@ -28,7 +28,7 @@ export const PROTOCOLS = [
   "client-go",
   // It sends each call alone, and states its timeout in the header `grpc-timeout`.
   "client-rust",
-  // It states and reports nothing, like `rutile/client` up to 0.9.0.
+  // Such a client states no timeout, and reports no cancellation.
   "silent",
 ] as const;
 export type Protocol = (typeof PROTOCOLS)[number];

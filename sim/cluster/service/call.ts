@@ -24,6 +24,8 @@ export interface CallHeader {
   /** The value of `grpc-timeout`. */
   readonly timeoutMs?: number | undefined;
   readonly traits?: Traits | undefined;
+  /** The value of `user-agent`. */
+  readonly agent?: string;
 }
 
 /** Carries the server's output to the client. */
@@ -57,6 +59,10 @@ export class SimulatedCall implements RpcCall {
     this.startedAt = startedAt;
     this.#handler = handler;
     this.#output = output;
+  }
+
+  get agent(): string | undefined {
+    return this.header.agent;
   }
 
   get traits(): Traits | undefined {

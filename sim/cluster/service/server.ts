@@ -2,7 +2,8 @@
  * The gRPC server of one simulated process: the handlers of `engine/service/`, chained as in
  * `server/node/`. It goes on while its process is paused.
  */
-import { isLeader, leaderOf } from "../../../engine/placement/index.ts";
+import { BASE_LEVEL, type FeatureLevel } from "../../../engine/base/features.ts";
+import { catalogOf, isLeader, leaderOf } from "../../../engine/placement/index.ts";
 import { methodOfPath } from "../../../engine/placement/methods.ts";
 import { ETCD_KV_SERVICE, ETCD_LEASE_SERVICE } from "../../../engine/protocol/services.ts";
 import { INTERNAL, RESOURCE_EXHAUSTED } from "../../../engine/protocol/status.ts";
@@ -12,6 +13,7 @@ import { CallChecks } from "../../../engine/service/call-checks.ts";
 import { forwarding, type ForwardingPorts } from "../../../engine/service/forwarding.ts";
 import { ReplyGate } from "../../../engine/service/admission/reply-gate.ts";
 import { LeaderRoute, SELF } from "../../../engine/service/leader-route.ts";
+import { refusingOldClients } from "../../../engine/service/oldest-client.ts";
 import type { Timers } from "../../../engine/service/ports.ts";
 import {
   choosing,
@@ -20,6 +22,7 @@ import {
   type StreamEvents,
 } from "../../../engine/service/rpc.ts";
 import { ScanGuard } from "../../../engine/service/scans/guard.ts";
+import { levelsOf } from "../../../engine/store/index.ts";
 import { healthFeedback } from "../../../engine/store/load/health.ts";
 import { reached } from "../coverage-points.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
@@ -71,6 +74,12 @@ export function serverOf(world: World, machine: Machine): GrpcServer {
     servers(world).set(machine, server);
   }
   return server;
+}
+
+/** The feature level that a server knows. */
+export function levelAt(machine: Machine): FeatureLevel {
+  if (machine.state === undefined) return BASE_LEVEL;
+  return machine.kind === "store" ? levelsOf(machine.state).active : catalogOf(machine.state).level;
 }
 
 export const openCall = (
@@ -126,8 +135,9 @@ export class GrpcServer {
     const checked = usersOf(this.#world).has(header.caller)
       ? this.#checks.before(handler)
       : handler;
+    const first = refusingOldClients(() => levelAt(this.#machine), checked);
     const connection = this.#connection(from);
-    const call = new SimulatedCall(header, connection, this.timers.nowMs(), checked, output);
+    const call = new SimulatedCall(header, connection, this.timers.nowMs(), first, output);
     if (header.method.clientStreaming) this.#streams = [...this.#streams.filter(isOpen), call];
     return call;
   }

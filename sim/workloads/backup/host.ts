@@ -10,7 +10,6 @@ import { type PerRun, perRun } from "../../kernel/run-state.ts";
 import type { World } from "../../kernel/world.ts";
 import { below, pick, type Random } from "../../base/random.ts";
 import { PATIENCE } from "../library.ts";
-import { asRelease, oldestRelease } from "../old-releases.ts";
 import { withRefusals } from "../refused-calls.ts";
 import { crcDigest, type Volume } from "./directory.ts";
 import { endpointsOf } from "../../kernel/endpoints.ts";
@@ -146,14 +145,12 @@ function portsOf(
     command.countStep();
     return answer;
   };
-  // Stores end a log backup of 0.3.0 once values expire, so the tool is upgraded for the last run.
-  const release = asRelease(world, ports, command.isFinal ? "current" : oldestRelease(world));
   const tikv = withFileMemory(
     world,
     withStoreReads(world, counting, ports, volume, readers),
     ports,
   );
-  const transport = { ...release.transport, tikv };
+  const transport = { ...ports.transport, tikv };
   return { ...ports, transport, closed: command.killed, requestSource: BACKUP_SOURCE };
 }
 

@@ -34,7 +34,6 @@ import {
   SHORT_TTL_SECONDS,
   transactionalPrefixes,
 } from "./operator.ts";
-import { isOutdated } from "../old-releases.ts";
 import { addUndoneCommit } from "./other-history.ts";
 import { OwnKeys } from "./own-keys.ts";
 
@@ -168,7 +167,7 @@ class FollowedBackup extends Operator {
       onRetry: () => undefined,
     });
     return following.catch((error: unknown) => {
-      if (isHeld !== undefined && error instanceof ClientError && !isOutdated(world, error))
+      if (isHeld !== undefined && error instanceof ClientError)
         this.fail(`the log has ended by itself: ${error.message}`);
       throw error;
     });

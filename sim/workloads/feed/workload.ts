@@ -19,7 +19,6 @@ import { WatchSteps } from "../../checkers/client/watch-steps.ts";
 import { watchedKeyspace } from "../../cluster/keyspaces.ts";
 import { unavailableOf } from "../../cluster/unavailable.ts";
 import type { ClientContext, Counts, WorkloadDefinition } from "../definition.ts";
-import { asRelease, oldestRelease } from "../old-releases.ts";
 import { perRun } from "../../kernel/run-state.ts";
 
 type Params = Counts<"watchers" | "appenders">;
@@ -30,8 +29,7 @@ const BUDGET = "watchBudgetBytes";
 const watchersOf = perRun((): Watcher[] => []);
 
 /** It has two watchers, which share its streams and its GC barrier. */
-function watchingClient({ world, node, name, index, workload }: ClientContext<Params>): Client {
-  const release = index === 1 ? "current" : oldestRelease(world);
+function watchingClient({ world, node, name, workload }: ClientContext<Params>): Client {
   // A watch catches up by half of its buffer in each pass, so the buffer must grow with the load.
   const smallBufferBytes = workload.appenders ? 400_000 : 4000;
   const hasGrants = chance(seededDraws(world.decisions, `client/${name}/grants`), 400_000);
@@ -45,11 +43,7 @@ function watchingClient({ world, node, name, index, workload }: ClientContext<Pa
     const checked = withPdListener(ports, (call) => steps.onPdCall(call)).transport;
     const keyspace = watchedKeyspace(world);
     const transport = hasGrants ? withGrants(checked, GRANTED_PREFIXES, keyspace.id) : checked;
-    const library = libraryOf(
-      world,
-      asRelease(world, { ...ports, transport }, release),
-      keyspace.name,
-    );
+    const library = libraryOf(world, { ...ports, transport }, keyspace.name);
     const txn = new TxnClient(library.cluster, new Watches(library.cluster, budgetBytes));
     await Promise.all(own.map((watcher) => watcher.run({ ...library, txn })));
   };

@@ -111,8 +111,6 @@ test("times tell a repeat from a new call where a client does not mark it", () =
   assert.is(typeOf("java", { lastMs: 9700, longestPauseMs: 400 }, 10_000), "fail");
   assert.is(typeOf("java", { lastMs: 9990, longestPauseMs: 400 }, 10_000), "new call");
   assert.is(typeOf("java", { lastMs: 9790, longestPauseMs: 2000 }, 10_000), "fail");
-  assert.is(typeOf("oldRutile", {}, 20_500), "fail");
-  assert.is(typeOf("oldRutile", {}, 23_000), "new call");
   assert.is(typeOf("other", { lastMs: 9700, longestPauseMs: 400 }, 10_000), "new call");
 });
 
@@ -136,16 +134,6 @@ test("rutile/client sends its call alone, and is told that the outage outlasts i
   assert.is(await call("RawGet", { key: "key" }, true), SEND_ALONE);
   assert.equal(await call("RawGet", { key: "key" }), { ...LOST, message: OUTAGE_OUTLASTS_CALL });
   assert.ok(isSuccess(await call("RawGet", { key: "key" }, true)));
-});
-
-test("rutile/client up to 0.12.0 cannot be told so, and gets the real outage", async () => {
-  const { client } = senderOf({ "user-agent": "rutile" });
-  const reading = relayOf(replaying([FAILED_READ]), client);
-  const txn = relayOf(replaying([LOST_COMMIT]), client).begin("one-phase");
-  for (let i = 0; i < 30; i++) {
-    assert.is(await reading.call("RawGet", { key: "key" }), LOST);
-    assert.is(await txn.commit("balance"), LOST);
-  }
 });
 
 test("an error of the store ends the repeat of a raw write that has taken effect", async () => {

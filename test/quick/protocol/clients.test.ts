@@ -14,7 +14,7 @@ const AGENTS: readonly { agent: string; encoding?: string; name: ClientName }[] 
   { agent: "grpc-java-netty/1.48.0", encoding: "gzip", name: "java" },
   { agent: "grpc-c++/1.51.1 grpc-c/29.0.0 (linux; chttp2)", encoding: "gzip", name: "c" },
   { agent: "rutile/2", name: "rutile" },
-  { agent: "rutile", name: "rutile-0.12" },
+  { agent: "rutile", name: "other" },
   { agent: "curl/8.0", name: "other" },
 ];
 

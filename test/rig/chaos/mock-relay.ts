@@ -43,7 +43,6 @@ const HEADERS: Readonly<Record<Sender, ClientHeaders>> = {
   python: { "user-agent": "tonic/0.10.2" },
   java: { "user-agent": "grpc-java-netty/1.48.0" },
   rutile: { "user-agent": "rutile/2" },
-  oldRutile: { "user-agent": "rutile" },
   other: {},
 };
 

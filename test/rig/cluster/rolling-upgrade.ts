@@ -1,15 +1,21 @@
 /** Upgrades a cluster of a release node by node, under a bank load. */
 import { readFileSync } from "node:fs";
+import semver from "semver";
 import * as assert from "uvu/assert";
 import { type Node, type Nodes, withNodes } from "../../../bench/cluster/nodes.ts";
-import { CURRENT_CLI, type Release, releasedCli, RELEASES } from "../../../bench/released.ts";
+import {
+  CURRENT_CLI,
+  type Release,
+  releasedCli,
+  RELEASES,
+  variableOf,
+} from "../../../bench/released.ts";
 import { LATEST_LEVEL } from "../../../engine/base/features.ts";
+import { CLIENT_TOO_OLD } from "../../../engine/service/oldest-client.ts";
 import { skip } from "../../harness.ts";
 import { ctlWith } from "../cli/ctl-command.ts";
 import { eventually } from "../runtime/eventually.ts";
 import { withBank } from "../upgrade/bank.ts";
-
-export const ALL_RELEASES = Object.keys(RELEASES) as readonly Release[];
 
 const RISEN = new RegExp(`the feature level has risen.*level\\W+${LATEST_LEVEL}`);
 
@@ -23,23 +29,22 @@ async function isReplicated(member: Node): Promise<boolean> {
   );
 }
 
-export const cliOf = (release: Release): string =>
+const cliOf = (release: Release): string =>
   releasedCli(release) ??
-  skip(`the history lacks release ${release}, and ${RELEASES[release].variable} is not set`);
+  skip(`the history lacks release ${release}, and ${variableOf(release)} is not set`);
 
-/** Starts three stores and `count` members of a release, and waits until they are a cluster. */
-export async function startRelease(
+/** Starts three stores and three members of a release, and waits until they are a cluster. */
+async function startRelease(
   nodes: Nodes,
   release: Release,
-  count: 1 | 3 = 3,
 ): Promise<{ members: Node[]; stores: Node[] }> {
-  const members = await nodes.founders(["pd1", "pd2", "pd3"].slice(0, count));
+  const members = await nodes.founders(["pd1", "pd2", "pd3"]);
   const stores = await Promise.all(["s1", "s2", "s3"].map((name) => nodes.store(name, members)));
   await Promise.all(nodes.all.map((node) => node.launch(cliOf(release))));
   await eventually("the region has three voters", () => isReplicated(members[0]!));
   await eventually(
     "the cluster has the level of the release",
-    async () => ((await members[0]!.level()) ?? 1) === RELEASES[release].level,
+    async () => (await members[0]!.level()) === RELEASES[release].level,
   );
   return { members, stores };
 }
@@ -106,6 +111,11 @@ export async function upgradeNodeByNode(release: Release): Promise<void> {
         await restart(CURRENT_CLI, s2, pd2);
         const late = await nodes.store("s4", members);
         await late.launch(released);
+        // A store before 0.13.0 is refused as a client, before it can register.
+        if (semver.lt(release, "0.13.0")) {
+          await eventually("the old store is refused", () => late.output.includes(CLIENT_TOO_OLD));
+          return;
+        }
         await eventually("the old store exits", () => !late.running);
         assert.match(late.output, `this store supports only level ${level}`);
       },

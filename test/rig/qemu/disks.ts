@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readFileSync, realpathSync } from "node:fs";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { NODE_ENTRIES, type Release, releasedCli, RELEASES } from "../../../bench/released.ts";
+import { type Release, releasedCli, RELEASES } from "../../../bench/released.ts";
 import { RUTILE_VERSION } from "../../../runtime/version.ts";
 import { read, ROOT } from "../docs/pages.ts";
 
@@ -74,7 +74,7 @@ function pack(directory: string, file: string, checkout: string): void {
   const files =
     checkout === ROOT
       ? ["dist/bundle", "dist/cli/main.js"]
-      : ["bundle", ...NODE_ENTRIES].map((name) => `dist/runtime/${name}`);
+      : ["dist/runtime/bundle", "dist/runtime/cli.js"];
   const copy = join(directory, "package");
   rmSync(copy, { recursive: true, force: true });
   for (const path of files) cpSync(join(checkout, path), join(copy, path), { recursive: true });

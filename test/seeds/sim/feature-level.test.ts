@@ -1,11 +1,12 @@
 /** The checker of mixed feature levels catches what the old build could not read. */
 import * as assert from "uvu/assert";
-import { LATEST_LEVEL, OLDEST_LEVEL } from "../../../engine/base/features.ts";
+import { LATEST_LEVEL } from "../../../engine/base/features.ts";
 import { createWire } from "../../../engine/base/wire.ts";
 import { withLevel } from "../../../engine/storage/state.ts";
 import { rollingUpgrade } from "../../../scenarios/rolling-upgrade.ts";
 import { isUpgrading } from "../../../sim/checkers/feature-level.ts";
 import { LEVEL_11_FORMATS } from "../../../sim/checkers/level-11-formats.ts";
+import { LEVEL_12_FORMATS } from "../../../sim/checkers/level-12-formats.ts";
 import { crash, startLater } from "../../../sim/kernel/machines/process.ts";
 import { runUntil } from "../../../sim/kernel/loop.ts";
 import { suite } from "../../harness.ts";
@@ -69,14 +70,26 @@ test("level 11 has the formats of its releases, and no later tag, setting, secti
   assert.equal([fileName.test("current-48-1"), fileName.test("current-48-1-2")], [true, false]);
 });
 
+test("level 12 adds only its own number", () => {
+  const wire = createWire();
+  const raises = (level: number): boolean =>
+    LEVEL_12_FORMATS.placement.log(
+      wire.encode([1, [[1, 1, null, [[5, 2, 0, wire.encode([17, level])]]]]]),
+      wire,
+    );
+  assert.equal([11, 12, 13].map(raises), [true, true, false]);
+  assert.equal(LEVEL_12_FORMATS.magic.log, ["RUTILEL\x0c", "RUTILEL\x0d"]);
+  assert.equal(LEVEL_11_FORMATS.magic.log, ["RUTILEL\x0c"]);
+});
+
 test("a store that takes the new level beside a node of the old one is caught", async () => {
   const world = await running({ ...THREE, faults: rollingUpgrade.faults }, true);
   for (const store of world.stores) {
-    assert.is(store.state?.storage.log.level, OLDEST_LEVEL);
+    assert.is(store.state?.storage.log.level, world.knobs.firstLevel);
     store.state &&= { ...store.state, storage: withLevel(store.state.storage, LATEST_LEVEL) };
   }
   await runUntil(world, 8_000_000);
-  assert.match(violation(world), /store \d uses .* only feature level 11/);
+  assert.match(violation(world), /store \d uses .* only feature level 1[12]/);
 });
 
 test("the level rises when the last old store is removed, and its replacement joins", async () => {
@@ -93,7 +106,7 @@ test("the level rises when the last old store is removed, and its replacement jo
   }
   await runUntil(world, 8_000_000);
   assert.ok(isUpgrading(world));
-  assert.equal(levels(), Array(5).fill(OLDEST_LEVEL));
+  assert.equal(levels(), Array(5).fill(world.knobs.firstLevel));
 
   assert.ok(drain(world, { type: "drain_store", store: old.name }));
   await runUntil(world, 11_000_000);

@@ -12,7 +12,7 @@ import { suite } from "../../harness.ts";
 const test = suite("sim/checkers: feed streams");
 
 /** The violation, if a subscription receives these events during its scan. */
-async function violationOf(knowsExpiry: boolean, ...events: Partial<Event>[]): Promise<string> {
+async function violationOf(...events: Partial<Event>[]): Promise<string> {
   const { world } = build(calm, "1", drain, DEFAULT_OPTIONS);
   const ids = { regionId: 2, requestId: 1n };
   const reply = ChangeDataEvent.make({
@@ -24,21 +24,14 @@ async function violationOf(knowsExpiry: boolean, ...events: Partial<Event>[]): P
     cancel: () => undefined,
   };
   const stream = checkedStream(world, "test", given);
-  stream.send(ChangeDataRequest.make({ ...ids, knowsExpiry }));
+  stream.send(ChangeDataRequest.make(ids));
   await stream.receive();
   return world.checks.violation?.text ?? "none";
 }
 
-test("only the error for older log backups may come with `idle` during a scan", async () => {
-  const error = { case: "error", value: finalError("too old") } as const;
-  assert.is(await violationOf(false, { event: error, idle: {} }), "none");
-  assert.match(await violationOf(true, { event: error, idle: {} }), "idle during its scan");
-  assert.match(await violationOf(false, { idle: {} }), "idle during its scan");
-});
-
 test("only the empty notice that a store accepts requests for rounds needs no subscription", async () => {
   const notice = { regionId: 0, requestId: 0n, acceptsResolve: true };
-  assert.is(await violationOf(true, notice), "none");
+  assert.is(await violationOf(notice), "none");
   const changes: Partial<Event>[] = [
     { acceptsResolve: false },
     { regionId: 3 },
@@ -48,9 +41,9 @@ test("only the empty notice that a store accepts requests for rounds needs no su
     { event: { case: "entries", value: { entries: [Event_Row.make({})] } } },
   ];
   for (const change of changes)
-    assert.match(await violationOf(true, { ...notice, ...change }), "follows its error");
-  assert.match(await violationOf(true, { acceptsResolve: true, idle: {} }), "idle during its scan");
-  assert.match(await violationOf(true, notice, { idle: {} }), "idle during its scan");
+    assert.match(await violationOf({ ...notice, ...change }), "follows its error");
+  assert.match(await violationOf({ acceptsResolve: true, idle: {} }), "idle during its scan");
+  assert.match(await violationOf(notice, { idle: {} }), "idle during its scan");
 });
 
 test.run();

@@ -73,7 +73,7 @@ test("a leader whose lease has expired advances no resolved ts", () => {
   assert.ok(store.resolvedTs < expiredTs);
 });
 
-test("a commit at or below the checkpoint ends its prewrite as a rollback, except for TiKV's clients", () => {
+test("a commit at or below the checkpoint ends its prewrite", () => {
   for (const complete of [true, false]) {
     const store = new Store();
     const [key, context, startVersion] = [Key("a"), store.context("a"), store.timestamp()];
@@ -85,7 +85,7 @@ test("a commit at or below the checkpoint ends its prewrite as a rollback, excep
     assert.equal(store.read().slice(-2), ["PREWRITE a >1", INITIALIZED]);
     const commit = kv.CommitRequest.make({ context, keys: [key], startVersion, commitVersion });
     store.send({ method: "KvCommit", request: commit });
-    assert.is(store.read()[0], complete ? "ROLLBACK a >" : "COMMIT a >");
+    assert.is(store.read()[0], "COMMIT a >");
   }
 });
 
@@ -227,30 +227,6 @@ test("a scan leaves out ingested versions, and reports them even if the region h
     "gap",
     INITIALIZED,
   ]);
-});
-
-test("only a log backup that does not declare expiry gets an error, and before such a row", () => {
-  const store = new Store();
-  const log = { complete: true, omitOldValues: true };
-  const kinds = [log, { ...log, knowsExpiry: true }, { complete: true }, { omitOldValues: true }];
-  for (const [i, fields] of kinds.entries()) store.request({ ...fields, requestId: BigInt(i) });
-  store.write(["a"], "1");
-  assert.not(store.read().includes("error, idle"));
-  const [key, op] = [Key("b"), kv.Op.ExpiringPut];
-  const mutations = [kv.Mutation.make({ op, key, expiresAtMs: Date.UTC(2100, 0) })];
-  const fields = { context: store.context("b"), primaryLock: key, startVersion: store.timestamp() };
-  const request = kv.PrewriteRequest.make({ ...fields, mutations });
-  store.send({ method: "KvPrewrite", request }, "b");
-  const events: Event[] = [];
-  store.read(events);
-  assert.equal(
-    kinds.map((_, i) =>
-      events
-        .filter(({ requestId, event }) => requestId === BigInt(i) && event?.case !== "resolvedTs")
-        .flatMap(linesOf),
-    ),
-    [["error, idle", "PREWRITE b >"], ["PREWRITE b >"], ["PREWRITE b >"], ["PREWRITE b >"]],
-  );
 });
 
 test.run();

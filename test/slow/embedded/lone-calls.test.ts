@@ -1,8 +1,7 @@
 /** A guest's lone calls, which the owner answers between its steps. */
-import { pathToFileURL } from "node:url";
 import * as fc from "fast-check";
 import * as assert from "uvu/assert";
-import { type Release, releasedCli } from "../../../bench/released.ts";
+import { LAST_RELEASE, moduleOf, releasedCli } from "../../../bench/released.ts";
 import { type Database, open } from "../../../embedded/index.ts";
 import { GuestTransport } from "../../../embedded/shared/guest-transport.ts";
 import { skip, suite } from "../../harness.ts";
@@ -128,10 +127,9 @@ test("a lone get that shares its message with a cancelled one finds its value", 
     }
   }));
 
-async function openOf(release: Release): Promise<Open> {
-  const cli = releasedCli(release) ?? skip(`the history lacks release ${release}`);
-  const entry = new URL("embedded/index.js", pathToFileURL(cli));
-  return ((await import(entry.href)) as { open: Open }).open;
+async function releasedOpen(): Promise<Open> {
+  const cli = releasedCli(LAST_RELEASE) ?? skip("the history lacks the last release");
+  return ((await import(moduleOf(cli, "embedded").href)) as { open: Open }).open;
 }
 
 async function writeInTurns(owner: Database, guest: Database): Promise<void> {
@@ -141,25 +139,16 @@ async function writeInTurns(owner: Database, guest: Database): Promise<void> {
   }
 }
 
-test("this build is the guest of release 0.13.0, and takes its database over", async () => {
+test("this build is the guest of the last release, and takes its database over", async () => {
   const body = async (owner: Database, guest: Database): Promise<void> => {
     await writeInTurns(owner, guest);
     await owner.close();
     assert.is(text(await guest.client.get("key")), "19");
   };
-  await withPair(body, await openOf("0.13.0"));
+  await withPair(body, await releasedOpen());
 });
 
-test("this build serves a guest of release 0.13.0", async () =>
-  withPair(writeInTurns, open, await openOf("0.13.0")));
-
-test("a guest refuses an owner of release 0.11.0, and names the remedy", async () => {
-  needsUnix("Unix sockets");
-  const directory = scratch();
-  const owner = await (await openOf("0.11.0"))(directory, { shared: true });
-  const outcome = await open(directory, { shared: true }).then(({ close }) => close(), String);
-  await owner.close();
-  assert.match(String(outcome), "runs a release before 0.12.0: stop it");
-});
+test("this build serves a guest of the last release", async () =>
+  withPair(writeInTurns, open, await releasedOpen()));
 
 test.run();

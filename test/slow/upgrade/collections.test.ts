@@ -4,7 +4,7 @@ import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { withNodes } from "../../../bench/cluster/nodes.ts";
-import { type Release, releasedCli } from "../../../bench/released.ts";
+import { LAST_RELEASE, type Release, releasedCli } from "../../../bench/released.ts";
 import { expiringAt } from "../../../client/core/txn/internal-options.ts";
 import { codecs, collection, type TxnClient } from "../../../client/index.ts";
 import { open } from "../../../embedded/index.ts";
@@ -137,29 +137,31 @@ for (const release of releasesSince("0.12.0")) {
         deepStrictEqual(await keysOf(sessions.indexes.byUser.scan(client)), ["lasting", "other"]);
       });
     }));
-
-  test(`${release}: the release maintains and drops the indexes after this build`, () =>
-    withCopy(release, async ({ use }) => {
-      const cli = releasedCli(release) ?? skip(`the history lacks release ${release}`);
-      await use(async (client, { users, sessions }) => {
-        await users.indexes.byAge.build(client);
-        await users.put(client, [1000], userOf(1000));
-        await sessions.put(client, ["new"], { token: "c", user: 3 }, { expireInMs: SESSION_MS });
-      });
-      await use(async (client, collections) => {
-        const { users } = collections;
-        await rejects(users.put(client, [1001], userOf(1000)), { reason: "exists" });
-        await users.put(client, [1000], userOf(1001));
-        await checkAll(client, collections);
-        await users.indexes.byAge.drop(client);
-      }, cli);
-      await use((client, { usersWithoutAge }) => usersWithoutAge.delete(client, [1000]));
-    }));
 }
 
+const lastCli = (): string =>
+  releasedCli(LAST_RELEASE) ?? skip("the history lacks the last release");
+
+test("the last release maintains and drops the indexes after this build", () =>
+  withCopy(LAST_RELEASE, async ({ use }) => {
+    const cli = lastCli();
+    await use(async (client, { users, sessions }) => {
+      await users.indexes.byAge.build(client);
+      await users.put(client, [1000], userOf(1000));
+      await sessions.put(client, ["new"], { token: "c", user: 3 }, { expireInMs: SESSION_MS });
+    });
+    await use(async (client, collections) => {
+      const { users } = collections;
+      await rejects(users.put(client, [1001], userOf(1000)), { reason: "exists" });
+      await users.put(client, [1000], userOf(1001));
+      await checkAll(client, collections);
+      await users.indexes.byAge.drop(client);
+    }, cli);
+    await use((client, { usersWithoutAge }) => usersWithoutAge.delete(client, [1000]));
+  }));
+
 test("a collection refuses a client of another release, in both directions", async () => {
-  const cli = releasedCli("0.12.0") ?? skip("the history lacks release 0.12.0");
-  const both = [await librariesOf(pathToFileURL(cli)), { codecs, collection, open }];
+  const both = [await librariesOf(pathToFileURL(lastCli())), { codecs, collection, open }];
   for (const [i, libraries] of both.entries()) {
     const { client, close } = await libraries.open(":memory:");
     const { users } = collectionsOf(both[1 - i]!);

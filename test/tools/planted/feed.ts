@@ -162,11 +162,6 @@ export const FEED_BUGS: readonly PlantedBug[] = [
       "a new leader sends a commit that it applies again, which ends the watch",
       "Rutile 0.4.0",
       edit("errors", "appliedTerm === term(raft)", "appliedTerm <= term(raft)"),
-      edit(
-        "rows",
-        "request.complete && commitTs <= resolvedTs",
-        "request.complete && commitTs < 0n",
-      ),
       {
         file: "client/core/feed/assembler.ts",
         find: "const isReplayed = ts <= checkpointTs",

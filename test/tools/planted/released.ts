@@ -1,4 +1,7 @@
-/** Wrong answers and stalls of release 0.4.0 that belong to no other list. */
+/**
+ * Wrong answers and stalls of release 0.4.0 that belong to no other list, and wrong refusals of
+ * releases.
+ */
 import type { Edit, PlantedBug } from "./bug.ts";
 
 const edit = (file: string, find: string, replace: string): Edit => ({
@@ -115,10 +118,17 @@ export const RELEASED_BUGS: readonly PlantedBug[] = [
       "Math.min(movedMs, elapsedMs) * SLEW * 1000",
     ),
   ),
-  bug(
-    "I10",
-    "a log backup of release 0.3.0 stores values without their expiry",
-    "log-backups",
-    edit("engine/store/feed/old-backups", "rows.length === 0)", "rows.length >= 0)"),
-  ),
+  {
+    ...bug(
+      "I11",
+      "old clients are refused while the cluster can still be rolled back",
+      "rolling-upgrade",
+      edit(
+        "engine/service/oldest-client",
+        'allows(level(), "oldest_client")',
+        'allows(level() + 1, "oldest_client")',
+      ),
+    ),
+    source: "a refusal before its feature level",
+  },
 ];

@@ -1,5 +1,5 @@
 /**
- * Runs `update.sh` on one of three machines of release 0.12.0, with npm, real packages and real
+ * Runs `update.sh` on one of three machines of the last release, with npm, real packages and real
  * nodes. A shell script stands in for `systemctl`. Arguments: a directory, the npm prefix in which
  * the release is installed, its `cli.js` for the other machines, and the new package.
  */
@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { LAST_RELEASE } from "../../../../bench/released.ts";
 import { answersOk, startProcess, waitFor } from "../../../../bench/cluster/processes.ts";
 import { connectTxn } from "../../../../client/index.ts";
 import { RUTILE_VERSION } from "../../../../runtime/version.ts";
@@ -82,7 +83,7 @@ assert.notEqual(await update(damaged).status, "0");
 
 const waiting = update(newPackage);
 await until("the update waits", async () => waiting.output().includes("waiting:"));
-assert.equal(installedVersion(), "rutile 0.12.0\n");
+assert.equal(installedVersion(), `rutile ${LAST_RELEASE}\n`);
 const killed = (await stores())[0]!.pid;
 process.kill(killed, "SIGKILL");
 await until("the supervisor has restarted its store", async () =>
@@ -105,7 +106,7 @@ assert.equal(new TextDecoder().decode(value), "value");
 systemctl("node1", "stop", ...UNITS);
 assert.equal(await update().status, "0");
 await until("node1 is repaired", () => answersOk("http://node1:2379/health"));
-console.log("updated from 0.12.0");
+console.log(`updated from ${LAST_RELEASE}`);
 process.exit(0);
 
 async function stores(): Promise<{ pid: number; state: string }[]> {
