@@ -9,67 +9,70 @@
  */
 
 export interface Traits {
-  /** It drops the keys of a write whose lookup has failed, and reports success. */
+  /** The client drops the keys of a write whose lookup has failed, and reports success. */
   readonly skipsKeysWithoutRoute: boolean;
   /**
-   * It keeps a route to a store that has refused its first connection. Up to 0.3.0, the Rust client
-   * then also drops that region's keys from each commit.
+   * The client keeps a route to a store that has refused its first connection. Up to 0.3.0, the
+   * Rust client then also drops that region's keys from each commit.
    */
   readonly keepsUnconnectedRoute: boolean;
   /**
-   * It locks each key that it writes at a new timestamp, although the value that the program has
-   * read is older.
+   * The client locks each key that it writes at a new timestamp, although the value that the
+   * program has read is older.
    */
   readonly locksAtNewTimestamp: boolean;
-  /** It takes the removal of an expired pessimistic lock for the rollback of its transaction. */
+  /** The client takes the removal of an expired pessimistic lock for its transaction's rollback. */
   readonly takesExpiryForRollback: boolean;
-  /** It commits an asynchronous commit of another client, even if a key was never prewritten. */
+  /** The client completes another's asynchronous commit, even if a key was never prewritten. */
   readonly commitsMissingSecondaries: boolean;
-  /** Its asynchronous commit counts on a lock of each key whose absence it only checks. */
+  /** The client's asynchronous commit counts on a lock of each key whose absence it only checks. */
   readonly commitsCheckedKeys: boolean;
-  /** It rolls back the key that an expired lock names, although that may not decide the outcome. */
+  /**
+   * The client rolls back the key that an expired lock names as primary, although that key may not
+   * decide the outcome.
+   */
   readonly cleansUpUnchecked: boolean;
-  /** It rolls back all keys of a transaction at once, also after a commit of unknown outcome. */
+  /** The client rolls back all keys of a transaction at once, even after an undetermined commit. */
   readonly rollsBackUnchecked: boolean;
-  /** It never resolves a lock whose primary key has neither a lock nor a record. */
+  /** The client never resolves a lock whose primary key has neither a lock nor a record. */
   readonly stallsAtMissingPrimary: boolean;
-  /** Its reverse scan of a snapshot sends the empty key for "from the top". */
+  /** A reverse scan of a snapshot sends the empty key to mean "from the top". */
   readonly scansDownFromEmptyKey: boolean;
-  /** Its scan of a snapshot drops the last reply of the last region, unless it has an end. */
+  /** A scan of a snapshot drops the last reply of the last region, unless the scan has an end. */
   readonly dropsLastRegion: boolean;
-  /** Its raw scan takes a region error for an empty region, and keeps the route. */
+  /** A raw scan takes a region error for an empty region, and keeps the route. */
   readonly ignoresScanErrors: boolean;
   /**
-   * Its raw scan takes the empty key for the least of all, also as the end of a range or of the
-   * last region.
+   * A raw scan takes the empty key for the least of all, even as the end of a range or of the last
+   * region.
    */
   readonly misreadsOpenEnds: boolean;
   /**
-   * Its raw scan without an end is known to ask only one region, so it gets the keys of all. A
-   * correct client with its headers then asks the next region, which must refuse.
+   * A raw scan without an end is known to ask only one region, so it gets the keys of all regions.
+   * A correct client with the same headers then asks the next region, which must refuse.
    */
   readonly stopsAtFirstRegion: boolean;
   /**
-   * Its raw scan without an end is known to ask every region. So that scan is answered region by
-   * region, although other clients with these headers stop after the first.
+   * A raw scan without an end is known to ask every region. So that scan is answered region by
+   * region, although other clients with the same headers stop after the first.
    */
   readonly continuesOpenScans: boolean;
 }
 
 /** Behaviours that no server must allow for, but `rutile chaos` must. */
 export interface Habits {
-  /** It begins with raw calls on the empty key, and ignores their errors. */
+  /** The client begins with raw calls on the empty key, and ignores their errors. */
   readonly warmsUp: boolean;
   /**
    * All attempts of a raw call have one `trace_context`. The raw gets by which it looks for a
    * leader after a failure have none.
    */
   readonly tracesRawCalls: boolean;
-  /** Its scan of a snapshot fails after the replica that it asks has moved. */
+  /** A scan of a snapshot fails after the replica that it asks has moved. */
   readonly snapshotScanNeedsReplica: boolean;
-  /** Its raw scan can fail at a store that lacks a replica of a part of the range. */
+  /** A raw scan can fail at a store that lacks a replica of a part of the range. */
   readonly rawScanNeedsReplicas: boolean;
-  /** Its reverse raw scan fails if the range has a border. */
+  /** A reverse raw scan fails if the range crosses a region border. */
   readonly rawScanNeedsOneRegion: boolean;
 }
 
@@ -160,7 +163,7 @@ const CLIENTS: readonly Row[] = [
     traits: { ...RUST_SINCE_0_4, stopsAtFirstRegion: true },
     habits: HABITS_SINCE_0_4,
   },
-  // Its successors, as of June 2026.
+  // The successors of the release above, as of June 2026.
   {
     name: "rust-0.4",
     agent: /\btonic\//,
@@ -176,7 +179,7 @@ const CLIENTS: readonly Row[] = [
     traits: { ...RUST_OF_EITHER_LOOP, continuesOpenScans: true },
     habits: HABITS_SINCE_0_3,
   },
-  // Its forks, such as `surrealdb-tikv-client` 0.5.0.
+  // Forks of the Rust client, such as `surrealdb-tikv-client` 0.5.0.
   { name: "rust-0.3", agent: /\btonic\//, traits: RUST_OF_EITHER_LOOP, habits: HABITS_SINCE_0_4 },
   { name: "go", agent: /\bgrpc-go\//, ...PLAIN },
   {

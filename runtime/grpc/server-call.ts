@@ -49,7 +49,7 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
   readonly traits: Traits | undefined;
   /** Milliseconds of `performance.now()` when the call arrived. */
   readonly startedAt: number;
-  /** Its `grpc-timeout`, or `Infinity`. */
+  /** The call's `grpc-timeout`, or `Infinity` if it has none. */
   readonly timeoutMs: number;
   /** The handler's own state for this call. */
   context: unknown = undefined;

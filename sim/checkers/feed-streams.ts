@@ -31,7 +31,7 @@ interface Subscription {
 
 const byClient: PerRun<Map<string, Delivery[]>> = perRun(() => new Map());
 
-/** Those that have ended too. */
+/** All subscriptions of the client, including those that have ended. */
 export const subscriptionsOf = (world: World, client: string): Delivery[] =>
   ensure(byClient(world), client, () => []);
 

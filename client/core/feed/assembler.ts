@@ -172,7 +172,7 @@ export class Assembler {
     span.failures = 0;
     subscription.activeTs = MAX_TIMESTAMP;
     if (missedTs === undefined || ts < missedTs) return this.#spans.list.setResolvedTs(span, ts);
-    // That transaction has no locks left, so a new scan finds it as committed.
+    // The missed transaction has no locks left, so a new scan finds it as committed.
     if (missedTs > span.resolvedTs) this.#spans.list.setResolvedTs(span, Timestamp(missedTs - 1n));
     return this.#spans.deregister(subscription);
   }

@@ -32,7 +32,7 @@ const FIRST_GROUP = 8;
 /** One message as it is put together. */
 interface Message {
   readonly events: Event[];
-  /** They follow in messages of their own. */
+  /** Resolved timestamps, which follow the events in messages of their own. */
   readonly resolved: Resolved[];
 }
 

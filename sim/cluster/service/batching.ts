@@ -22,11 +22,11 @@ const BATCH = { name: "BatchCommands", method: TIKV_SERVICE.methods.BatchCommand
 
 /** What a client tells a store of its deadlines. */
 export const PROTOCOLS = [
-  // It states timeouts in its requests, and reports cancelled commands.
+  // States timeouts in its requests, and reports cancelled commands.
   "rutile",
-  // It states a long, fixed timeout, and reports no cancelled command.
+  // States a long, fixed timeout, and reports no cancelled command.
   "client-go",
-  // It sends each call alone, and states its timeout in the header `grpc-timeout`.
+  // Sends each call alone, and states its timeout in the header `grpc-timeout`.
   "client-rust",
   // Such a client states no timeout, and reports no cancellation.
   "silent",

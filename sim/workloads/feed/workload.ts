@@ -28,7 +28,7 @@ const BUDGET = "watchBudgetBytes";
 
 const watchersOf = perRun((): Watcher[] => []);
 
-/** It has two watchers, which share its streams and its GC barrier. */
+/** A client with two watchers, which share its streams and its GC barrier. */
 function watchingClient({ world, node, name, workload }: ClientContext<Params>): Client {
   // A watch catches up by half of its buffer in each pass, so the buffer must grow with the load.
   const smallBufferBytes = workload.appenders ? 400_000 : 4000;
