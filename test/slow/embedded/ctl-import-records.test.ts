@@ -139,7 +139,7 @@ test("another record needs --overwrite, and a taken unique value is refused befo
 test("an export gives equal records back, with dates, bytes, big integers and expiry", async () => {
   const [source, target] = [database(), database()];
   const csv = saved(`id,part,at,data,done,tags\n${2n ** 70n},AP8=,2027-01-31,AQI=,,"[""a""]"`);
-  const fromCsv = `import ${csv} ${through("events")} --key-fields id,part`;
+  const fromCsv = `import ${csv} ${through("events")} --key-fields id,part --types part=bytes,data=bytes`;
   await source.says(fromCsv, /^0 imported 1 record/);
   await source.says(fromCsv, /^0 imported 0 records; 1 record already present/);
   const value = { id: 1n, at: new Date(5), data: Uint8Array.of(0), done: true, tags: [] };

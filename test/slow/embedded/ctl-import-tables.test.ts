@@ -289,8 +289,10 @@ test("columns and fields are matched, renamed and skipped, and no header is gues
   for (const [file, flags] of [
     [document, "--rename _id=id"],
     [saved("id,data\n6b41,\\x00ff"), ""],
+    [saved("id,data\n6b41,AP8="), "--types data=bytes"],
   ] as const)
     same(await mongo.values(file, flags), [{ id: "6b41", data: Uint8Array.of(0, 255) }]);
+  await mongo.refuses(saved("id,data\n6b41,abcd"), "", /may be base64.*--types 'data=bytes'/);
 });
 
 test("a refusal lists the first 20 bad lines of all kinds, and their total", async () => {

@@ -67,6 +67,14 @@ export const CELL_TYPES: Readonly<Record<CellType, Convert>> = {
   },
 };
 
+/** For bytes, unless the user has named their type. SQLite and DuckDB write a blob as its text. */
+export const withoutBase64: Convert = (text, reading, name) =>
+  text !== "" && isBase64(text)
+    ? wrong(
+        `may be base64 or the bytes themselves: if it is base64, add ${optionText("--types", `${name}=bytes`)}, and otherwise export it as base64 or as in \\x00ff`,
+      )
+    : CELL_TYPES.bytes(text, reading, name);
+
 /** For numbers in a file with semicolons, unless the user has named their type. */
 export const withoutGroups =
   (convert: Convert): Convert =>

@@ -4,7 +4,7 @@ import { define } from "../../../../client/typed/fields.ts";
 import { BadValue } from "../../../collections/exact-values.ts";
 import { usage } from "../../live/input.ts";
 import { brief, columnsText, listed, optionText, problemText, renameOrSkip } from "./bad-lines.ts";
-import { CELL_TYPES, type CellType, type Convert, withoutGroups } from "./cells.ts";
+import { CELL_TYPES, type CellType, type Convert, withoutBase64, withoutGroups } from "./cells.ts";
 import { CHOOSE_QUOTING, type CsvRow, type Dialect } from "./csv.ts";
 import { type Header, headerOf } from "./header.ts";
 import { HAS_VALUE, Nulls } from "./nulls.ts";
@@ -254,8 +254,10 @@ export class Columns {
   }
 
   #converter(name: string, type: CellType): Convert {
+    const { types } = this.#header;
+    if (type === "bytes" && (types.get(name) ?? types.get("*")) !== "bytes") return withoutBase64;
     const isNumeric = type === "number" || type === "integer" || type === "bigint";
-    const mayGroup = isNumeric && this.#dialect.delimiter === ";" && !this.#header.types.has(name);
+    const mayGroup = isNumeric && this.#dialect.delimiter === ";" && !types.has(name);
     return mayGroup ? withoutGroups(CELL_TYPES[type]) : CELL_TYPES[type];
   }
 }
