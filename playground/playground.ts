@@ -9,6 +9,7 @@ import { startNode } from "./node-process.ts";
 import type { NodeProcess } from "./node-process.ts";
 import { TIDB_SUPERVISOR, tidbArguments, type TidbPlan } from "./tidb.ts";
 import { DEFAULT_KEYSPACE } from "../engine/base/keyspace.ts";
+import type { StoreRow } from "../engine/placement/admin/dashboard-types.ts";
 import { machineBytes } from "../runtime/memory.ts";
 import { STORE_DIRECTORY } from "../embedded/directory.ts";
 import { useOf } from "../runtime/files/lock.ts";
@@ -165,6 +166,19 @@ export class Playground {
       const regions = readRegions(await this.#get("/pd/api/v1/regions"));
       return isReplicated(regions, this.plan.stores) ? regions : undefined;
     });
+  }
+
+  /** A node's name, with the id under which the dashboard and `ctl` show its store. */
+  async describe({ name }: NodeProcess): Promise<string> {
+    const address = this.storeAddresses[Number(/^store-(\d+)$/.exec(name)?.[1]) - 1];
+    if (address === undefined) return name;
+    const rows = ((await this.#get("/dashboard/api/stores")) ?? []) as readonly StoreRow[];
+    const id = rows.find((row) => row.address === address)?.id;
+    return `${name} (${id === undefined ? "" : `store ${id} at `}${address})`;
+  }
+
+  get isRunning(): boolean {
+    return this.#nodes.some((node) => node.ended() === undefined);
   }
 
   /** Starts TiDB and waits until it serves. Its first start creates the system tables. */

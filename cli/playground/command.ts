@@ -93,19 +93,36 @@ async function run(options: Options): Promise<number> {
   sayPlan(playground);
   const outcome = await Promise.race([bringUp(playground, tidb, interrupted), interrupted]);
   if (outcome === "good" && once === undefined) {
-    playground.onLoss = (node) => sayFailure(`${node.name} ${node.ended() ?? ""}`);
+    const allEnded = reportLosses(playground);
     say("");
     say(`Serving. Point any TiKV client at ${paint("bold", playground.pdAddress)}; Ctrl-C stops.`);
     if (playground.scheme === "https") sayAccess(dataDir);
     if (tidb !== undefined) {
       say(`For SQL: ${paint("bold", `mysql --comments -h 127.0.0.1 -P ${tidb.port} -u root`)}`);
     }
-    await interrupted;
+    if ((await Promise.race([interrupted, allEnded])) !== "interrupted") {
+      sayFailure(`all nodes have ended; see their logs in ${dataDir}`);
+      return 1;
+    }
   }
   const clean = await playground.stop();
   if (!clean && outcome !== "bad") sayFailure("a node did not shut down cleanly; see its log");
   if (outcome !== "bad") say(clean ? "Stopped." : "");
   return outcome === "bad" || !clean ? 1 : 0;
+}
+
+/** Names each node that ends. Resolves once none is left. */
+function reportLosses(playground: Playground): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  let reported = Promise.resolve();
+  playground.onLoss = (node) => {
+    const isLast = !playground.isRunning;
+    reported = reported.then(async () => {
+      sayFailure(`${await playground.describe(node)} ${node.ended() ?? ""}`);
+      if (isLast) resolve();
+    });
+  };
+  return promise;
 }
 
 function openPlayground(plan: PlaygroundPlan): Playground {

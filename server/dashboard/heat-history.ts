@@ -1,6 +1,6 @@
 /** The recent samples at three resolutions, and the heat maps made from them. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
+import { EMPTY_KEY, type Key, keyAfter } from "../../engine/base/bytes.ts";
 import type {
   BorderKind,
   HeatColumn,
@@ -36,10 +36,6 @@ const MERGE_FACTOR = 12;
 /** Both per level. */
 const MAX_SAMPLES = 120;
 const MAX_KEY_BYTES = 8 << 20;
-/**
- * The rows are chosen by the sampled keys of at most so many samples, which bounds a query's work.
- */
-const MAX_SAMPLES_FOR_ROWS = 24;
 
 const keyBytesOf = ({ ranges, keys }: Sample): number =>
   ranges.reduce((sum, { start }) => sum + start.length, 0) +
@@ -79,12 +75,16 @@ export class HeatHistory {
       await nextTurn();
     }
     const keys = borders.map((rank) => axis.starts[rank] ?? EMPTY_KEY);
-    const texts = keys.map((key) =>
-      inner.has(key) && kind !== "raw" ? keyText(key, catalog) : borderText(key, kind, catalog),
-    );
+    const innerText = (key: Key): string =>
+      kind === "raw" ? borderText(key, kind, catalog) : keyText(key, catalog);
+    const texts = keys.map((key) => {
+      if (!inner.has(key)) return borderText(key, kind, catalog);
+      return key.endsWith("\0") ? `after ${innerText(key.slice(0, -1) as Key)}` : innerText(key);
+    });
     const rows = borders.slice(1).map((end, i) => ({
       start: texts[i]!,
       end: texts[i + 1]!,
+      ...(keys[i + 1] === keyAfter(keys[i]!) && { key: innerText(keys[i]!) }),
       regions: new Set(axis.ids.slice(borders[i], end)).size,
       firstRegion: axis.ids[borders[i]!]!,
     }));
@@ -102,11 +102,7 @@ export class HeatHistory {
 const rounded = (value: number): number =>
   value >= 100 ? Math.round(value) : Math.round(value * 100) / 100;
 
-/** The newest sample is always among those that are used. */
 function sampledKeys(samples: readonly Sample[], metric: HeatMetric): readonly Key[] {
   const kind = metric === "reads" || metric === "readBytes" ? "reads" : "writes";
-  const step = Math.ceil(samples.length / MAX_SAMPLES_FOR_ROWS);
-  return samples
-    .filter((_, i) => (samples.length - 1 - i) % step === 0)
-    .flatMap(({ keys }) => keys[kind].map(({ key }) => key));
+  return samples.flatMap(({ keys }) => keys[kind].map(({ key }) => key));
 }

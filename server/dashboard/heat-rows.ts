@@ -1,8 +1,8 @@
 /** Chooses the rows of a heat map: groups of regions, or parts of them where they are few. */
-import { EMPTY_KEY, type Key, keyToBytes } from "../../engine/base/bytes.ts";
+import { EMPTY_KEY, type Key, keyAfter, keyToBytes } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import { type Axis, MAX_ROWS, rankOf } from "./heat-sample.ts";
-import { bordersAmong } from "./key-samples.ts";
+import { bordersAmong, hotKeysAmong } from "./key-samples.ts";
 
 export interface Rows {
   /** The regions in view are divided at `inner`. Each part has the id of its region. */
@@ -15,6 +15,8 @@ export interface Rows {
 
 /** The regions in view share this many rows. The sampled keys would not fill more. */
 const MAX_INNER_ROWS = 48;
+/** With more regions in view, a row is several regions, so a hot key cannot have its own. */
+const MAX_REGIONS_FOR_HOT_KEYS = 96;
 /** The bound of a zoom is cut to this length, and then stands for all keys that begin with it. */
 const BOUND_BYTES = 192;
 
@@ -71,7 +73,10 @@ function innerBorders(
   const most = Math.floor(MAX_INNER_ROWS / (last - first));
   const borders = [start, end];
   const keys =
-    most < 2 ? [] : sampledKeys().filter((key) => key >= start && (end === EMPTY_KEY || key < end));
+    last - first > MAX_REGIONS_FOR_HOT_KEYS
+      ? []
+      : sampledKeys().filter((key) => key >= start && (end === EMPTY_KEY || key < end));
+  for (const key of hotKeysAmong(keys)) borders.push(key, keyAfter(key));
   const byRank = new Map<number, Key[]>();
   for (const key of [...new Set(keys)].sort()) {
     const rank = rankOf(regions, key);

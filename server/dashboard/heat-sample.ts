@@ -45,7 +45,7 @@ const MAX_RANGES = 256;
 /** Per metric, so many of the busiest segments keep both their borders. */
 const PEAKS = Math.floor((MAX_RANGES - MAX_ROWS) / (2 * METRICS.length));
 
-/** Fewer samples say too little about a range, unless they are all of its requests. */
+/** Fewer samples say too little about a range, unless they are most of its requests. */
 const MIN_KEYS = 8;
 /** The places in a `Load` of the requests of each kind, and of their bytes. */
 const PLACES: readonly { kind: RequestKind; requests: number; bytes: number }[] = [
@@ -112,8 +112,9 @@ export function project(sample: Sample, axis: Axis, borders: readonly number[]):
       const begin = passed[kind];
       while (isBeforeEnd(all[passed[kind]])) passed[kind] += 1;
       const within = all.slice(begin, passed[kind]);
-      if (within.length === 0 || within.length < Math.min(MIN_KEYS, load[requests]! * seconds))
-        continue;
+      // The heartbeats of a sample may cover less time than the sample does.
+      const needed = Math.min(MIN_KEYS, (load[requests]! * seconds) / 2);
+      if (within.length === 0 || within.length < needed) continue;
       even[requests] = even[bytes] = 0;
       const allBytes = within.reduce((sum, one) => sum + one.bytes, 0);
       let row = first;

@@ -30,6 +30,17 @@ export const SAMPLED_KEY_BYTES = 144;
  */
 const MIN_ROWS_TO_JOIN = 5;
 
+/** A key is hot if it has this share of the samples in view, and at least so many of them. */
+const [HOT_SHARE, MIN_HOT_SAMPLES] = [0.1, 4];
+
+/** At most ten of `keys`, in which each sample appears once. */
+export function hotKeysAmong(keys: readonly Key[]): readonly Key[] {
+  const needed = Math.max(MIN_HOT_SAMPLES, HOT_SHARE * keys.length);
+  const counts = new Map<Key, number>();
+  for (const key of keys) counts.set(key, (counts.get(key) ?? 0) + 1);
+  return [...counts].filter(([, count]) => count >= needed).map(([key]) => key);
+}
+
 /** Merges `parts` into one set of samples in key order, weighing each part by its rates. */
 export function poolSamples(parts: readonly WeighedSamples[]): KeySamples {
   return { reads: poolKind(parts, "reads"), writes: poolKind(parts, "writes") };

@@ -20,7 +20,7 @@ import { problemsOf, regionBatches, regionRow } from "./regions.ts";
 import { blockedRepairs } from "./repairs.ts";
 import { reportedFindings } from "./reports.ts";
 import { ServiceTally } from "./service.ts";
-import { borderKind, clockWarnings, storeRows } from "./stores.ts";
+import { borderKind, clockWarnings, SILENT, storeRows } from "./stores.ts";
 import { borderText, shortText } from "./text.ts";
 
 const MAX_STORES = 200;
@@ -72,7 +72,9 @@ export async function overviewOf(
     members,
     stores: {
       count: stores.length,
-      up: stores.filter((store) => store.state === "Up" && !isUnheard(store)).length,
+      up: stores.filter(
+        (store) => store.state === "Up" && !isUnheard(store) && !store.warnings.includes(SILENT),
+      ).length,
       rows: stores.slice(0, MAX_STORES).map(shortened),
     },
     traffic: {

@@ -22,6 +22,9 @@ export function isStoreLive(context: CallContext, id: number): boolean {
   return now.monotonicMs - contactMs < config.storeDisconnectedMs;
 }
 
+/** Other stores notice a dead store before the placement driver misses its heartbeats. */
+export const SILENT = "does not answer other stores";
+
 /** By id, without tombstones. */
 export function storeRows(context: CallContext): StoreRow[] {
   const present = storeStatuses(context).filter(({ stateName }) => stateName !== "Tombstone");
@@ -34,7 +37,7 @@ export function storeRows(context: CallContext): StoreRow[] {
       "no heartbeat": stateName === "Offline" && !isStoreLive(context, store.id),
       // A new leader takes every store for `Up`, even one that has long been dead.
       "no heartbeat yet": stateName === "Up" && stats === undefined,
-      "does not answer other stores": silent.has(`store ${store.id}`),
+      [SILENT]: silent.has(`store ${store.id}`),
       // A store reports no available space once it has reached its reserve.
       "disk full": stats !== undefined && stats.capacity > 0 && stats.available === 0,
       "low space": status.isLowSpace,

@@ -67,8 +67,11 @@ export function borderText(border: Key, kind: BorderKind, catalog?: Catalog): st
 function shortKey(key: Key): string {
   const tuple = likelyTupleText(key);
   if (tuple !== undefined) return shortText(tuple);
-  const bytes = keyToBytes(key);
-  if (bytes.length <= 2 * KEPT) return printableBytes(bytes);
+  const all = keyToBytes(key);
+  if (all.length <= 2 * KEPT) return printableBytes(all);
+  // A store cuts a sampled key at a fixed length, which may lie within its last character.
+  const bytes =
+    [0, 1, 2, 3].map((cut) => all.subarray(0, all.length - cut)).find((one) => isUtf8(one)) ?? all;
   // A cut within a character would make the whole end look binary.
   const isText = isUtf8(bytes);
   const isWithinCharacter = (at: number): boolean => isText && bytes[at]! >> 6 === 0b10;

@@ -23,8 +23,8 @@ interface Totals {
   readonly base: Load;
   /** What listed regions had beyond `base`. */
   readonly listed: Map<number, Load>;
-  /** The key samples of the last heartbeat. */
-  keys?: WeighedSamples;
+  /** The pooled key samples. Their weights are numbers of requests. */
+  keys: WeighedSamples;
   /** A store that reports less often than samples are taken keeps its rates until then. */
   expiresMs: number;
   sampled: boolean;
@@ -44,6 +44,18 @@ const loadFrom = (queries: QueryStats | undefined, read: number, written: number
 const bounded = (samples: readonly KeySample[] = []): readonly KeySample[] =>
   samples.slice(0, MAX_KEY_SAMPLES).filter(({ key }) => key.length <= 2 * SAMPLED_KEY_BYTES);
 
+const NO_KEYS: WeighedSamples = { keys: { reads: [], writes: [] }, rates: { reads: 0, writes: 0 } };
+
+const joined = (a: WeighedSamples, b: WeighedSamples): WeighedSamples => ({
+  keys: poolSamples([a, b]),
+  rates: { reads: a.rates.reads + b.rates.reads, writes: a.rates.writes + b.rates.writes },
+});
+
+const perSecond = ({ keys: { keys, rates }, seconds }: Totals): WeighedSamples => ({
+  keys,
+  rates: { reads: rates.reads / seconds, writes: rates.writes / seconds },
+});
+
 export class TrafficMeter {
   readonly #stores = new Map<number, Totals>();
 
@@ -54,16 +66,23 @@ export class TrafficMeter {
     if (seconds <= 0 || peers === 0) return;
     let totals = this.#stores.get(stats.storeId);
     if (totals === undefined || totals.sampled) {
-      totals = { seconds: 0, base: zeroLoad(), listed: new Map(), expiresMs: 0, sampled: false };
+      totals = {
+        seconds: 0,
+        base: zeroLoad(),
+        listed: new Map(),
+        keys: NO_KEYS,
+        expiresMs: 0,
+        sampled: false,
+      };
       this.#stores.set(stats.storeId, totals);
     }
     totals.seconds += seconds;
     totals.expiresMs = nowMs + 1500 * Math.min(seconds, 60);
     const rest = loadFrom(stats.queryStats, stats.bytesRead, stats.bytesWritten);
-    totals.keys = {
+    totals.keys = joined(totals.keys, {
       keys: { reads: bounded(report?.readSamples), writes: bounded(report?.writeSamples) },
-      rates: ratesOf(rest.map((value) => value / seconds)),
-    };
+      rates: ratesOf(rest),
+    });
     const sums: Load[] = [];
     for (const peer of stats.peerStats.slice(0, MAX_LISTED)) {
       if (totals.listed.size >= MAX_LISTED && !totals.listed.has(peer.regionId)) continue;
@@ -85,7 +104,7 @@ export class TrafficMeter {
     nowMs: number,
   ): Promise<Pick<Sample, "ranges" | "keys"> & { readonly axis: Axis }> {
     const { byStore, byRegion } = this.#takeRates(nowMs);
-    const keys = poolSamples([...this.#stores.values()].flatMap((totals) => totals.keys ?? []));
+    const keys = poolSamples([...this.#stores.values()].map(perSecond));
     const stride = strideOf(size(registry));
     const axis = { starts: [] as Key[], ids: [] as number[] };
     const segments: Segment[] = [];

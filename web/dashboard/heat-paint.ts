@@ -58,7 +58,9 @@ export function keyLabels({ rows }: HeatMap, length: number): HTMLElement[] {
   const step = Math.ceil(rows.length / MAX_KEY_LABELS);
   return rows.flatMap(({ start }, i) => {
     if (i % step !== 0) return [];
-    const text = shortened(start, length);
+    // A border that has two readings keeps the second one in its title if both do not fit.
+    const fitting = start.length <= length ? start : start.replace(/ \(raw: .*\)$/, "");
+    const text = shortened(fitting, length);
     const label = start === "" ? soft("start") : element("code", { title: start }, text);
     label.style.top = percent(i / rows.length);
     return [label];

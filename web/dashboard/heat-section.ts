@@ -7,7 +7,7 @@ import type {
 import { button, element } from "../picture/element.ts";
 import { byteRate, bytes, clock, plural, rate } from "./format.ts";
 import { keyLabels, maxOf, paint, positionOf, timeLabels } from "./heat-paint.ts";
-import { box, keyRange, percent, soft, update } from "./widgets.ts";
+import { box, keyRange, oneKey, percent, soft, update } from "./widgets.ts";
 
 interface Cell {
   readonly row: number;
@@ -34,7 +34,7 @@ const WINDOWS: Readonly<Record<HeatWindow, string>> = {
   "24h": "24 h",
 };
 const HELP = "Heat map of keys over time. Arrow keys select a cell, Enter zooms in, Escape out.";
-/** Zooming in on a row keeps so many on each side. */
+/** Zooming in on a row keeps so many on each side, but at most half of all rows. */
 const ZOOM_ROWS = 4;
 
 const clamp = (index: number, length: number): number => Math.max(0, Math.min(length - 1, index));
@@ -192,13 +192,14 @@ export class HeatSection {
       this.#detail,
       soft(selected === undefined ? "Highest now" : period),
       element("strong", {}, FORMATS[metric](value)),
-      keyRange(row),
+      row.key === undefined ? keyRange(row) : oneKey(row.key),
       soft(row.regions === 1 ? `region ${row.firstRegion}` : plural(row.regions, "region")),
     );
   }
 
   #zoomAround(row: number): void {
-    this.#zoom([row - ZOOM_ROWS, row + ZOOM_ROWS]);
+    const kept = Math.min(ZOOM_ROWS, Math.floor((this.#map.rows.length - 1) / 4));
+    this.#zoom([row - kept, row + kept]);
   }
 
   /** To the rows from one index to another, or to all keys. */

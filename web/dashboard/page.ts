@@ -6,7 +6,7 @@ import type {
   Overview,
 } from "../../engine/placement/admin/dashboard-types.ts";
 import { element } from "../picture/element.ts";
-import { age, clock } from "./format.ts";
+import { age, clock, plural } from "./format.ts";
 import { HeatSection } from "./heat-section.ts";
 import { badge, box, section, update } from "./widgets.ts";
 import type { Tone } from "./widgets.ts";
@@ -88,7 +88,10 @@ function show(overview: Overview, map: HeatMap): void {
   main.classList.remove("stale");
   const [tone, title] = STATUSES[overview.health.status];
   const { problems } = overview.health;
-  showStatus(tone, title, problems.length > 0 ? problems : ["no problems found"], overview.service);
+  const { count } = overview.unhealthyRegions;
+  const calm =
+    count === 0 ? "no problems found" : `replicas lag or move in ${plural(count, "region")}`;
+  showStatus(tone, title, problems.length > 0 ? problems : [calm], overview.service);
   update(warnings, ...(overview.warnings ?? []).map((line) => element("li", {}, line)));
   update(identity, `${overview.version} · cluster ${overview.clusterId}`);
   update(updated, `updated ${clock(updatedMs)}`);

@@ -170,6 +170,8 @@ export type HeatWindow = "10m" | "2h" | "24h";
 export interface HeatRow {
   readonly start: string;
   readonly end: string;
+  /** Set if the row is one key, or the long keys that begin with it. */
+  readonly key?: string;
   readonly regions: number;
   readonly firstRegion: number;
 }

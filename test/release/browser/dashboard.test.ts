@@ -129,7 +129,7 @@ test("the hot range of raw keys is named rightly, and a zoom outlasts a split an
     (_, i) => `order/0${i < 20 ? 3 + (i % 2) : 5}000`,
   ).sort();
   record(1, [two, five], 1, keys);
-  const page = await shows(".detail", String.raw`80/sorder/05 → order/05\xff…`);
+  const page = await shows(".detail", "80/skey order/05000");
   await page.check("[value=size]");
   await shows(".legend", " B");
   const canvas = page.locator("canvas");
@@ -158,6 +158,20 @@ test("a long key is shortened between characters", async () => {
     String(await page.locator(".keys code").last().getAttribute("title")),
     /^x鍵+…鍵+x$/,
   );
+});
+
+test("Enter zooms in until one row is left", async () => {
+  const borders = Array.from({ length: 30 }, (_, i) => Key(`zoom/${10 + i}`));
+  record(4, borders, 17);
+  const page = await shows(".keys", "zoom/");
+  await page.check("[value=writes]");
+  await shows(".detail", "zoom/26 → zoom/27");
+  for (const rows of [9, 5, 3, 1]) {
+    await page.locator("canvas").press("Enter");
+    await until(page, `document.querySelector(".keys").children.length === ${rows}`);
+  }
+  await shows(".keys", /^zoom\/26$/);
+  await page.click("text=All keys");
 });
 
 test("a failure names its cause", async () => {

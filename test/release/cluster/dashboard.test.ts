@@ -63,14 +63,14 @@ test("a TLS client that offers HTTP/2 and HTTP/1.1, as a browser does, gets HTTP
   assert.is(socket.alpnProtocol, "http/1.1");
 });
 
-test("the heat map finds the written range, and markup in keys and labels stays text", async () => {
+test("the heat map finds the written key, and markup in keys and labels stays text", async () => {
   const page = await open();
   await shows(page, "#status", "Healthy");
   await pdRequest(connection, "/pd/api/v1/config", { method: "POST", body: { "max-replicas": 3 } });
   const { client, close } = connectTxn(connection.endpoints, connection.options);
-  await eventually("the range is the hottest", async () => {
+  await eventually("the key is the hottest", async () => {
     await client.transaction((t) => t.put(`${MARKUP}1`, "value"));
-    return (await page.innerText(".detail")).includes(`${MARKUP} → a`);
+    return (await page.innerText(".detail")).includes(`${MARKUP}1`);
   }).finally(close);
   await shows(page, "#status", /Degraded.*4 regions with too few replicas/);
   await shows(page, "#regions", MARKUP);
@@ -133,6 +133,27 @@ test("a hot range of raw keys is a line within its region, whose borders hold fo
     return (await page.innerText(".detail")).includes("order/05 → order/06");
   }).finally(close);
   await shows(page, "#regions", "a (raw: a…)");
+});
+
+test("a hot key is named, also after the placement leader has changed", async () => {
+  const page = await open();
+  await page.check("[value=reads]");
+  const { client, close } = connectTxn(connection.endpoints, connection.options);
+  const namesHot = (key: string): Promise<unknown> =>
+    eventually(`the caption names ${key}`, async () => {
+      await Promise.all(Array.from({ length: 10 }, () => client.get(key)));
+      return new RegExp(`key\\s+${key}`).test(await page.innerText(".detail"));
+    });
+  try {
+    await namesHot("counter/global");
+    const { members } = await pdRequest<Members>(connection, "/dashboard/api/members");
+    const next = members.findLast(({ leader }) => !leader)!.name;
+    await pdRequest(connection, `/pd/api/v1/leader/transfer/${next}`, { method: "POST" });
+    await shows(page, "#members", `${next} leader`);
+    await namesHot("counter/other");
+  } finally {
+    await close();
+  }
 });
 
 test("an empty cluster says what is missing", async () => {

@@ -1,7 +1,7 @@
 /** `rutile playground` as a shell sees it: ordinary mistakes, and Ctrl-C at any time. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -12,6 +12,7 @@ import { freePortRange } from "../../../bench/cluster/ports.ts";
 import { waitFor } from "../../../bench/cluster/processes.ts";
 import { useOf } from "../../../runtime/files/lock.ts";
 import { suite } from "../../harness.ts";
+import { eventually } from "../../rig/runtime/eventually.ts";
 
 const test = suite("runtime/playground");
 
@@ -111,6 +112,38 @@ test("Ctrl-C ends it cleanly whatever it is doing", () =>
       assert.is(status, 0, said);
       assert.match(said, /\nStopped\.\n$/, `after ${interruptMs} ms`);
       assert.not.match(said, "✗");
+    }
+  }));
+
+test("a lost store is named with its id, and the playground ends with its last node", () =>
+  withDirectory(async (directory) => {
+    const port = await freePortRange(8);
+    const args = [
+      CLI,
+      "playground",
+      `--data-dir=${directory}`,
+      `--port-base=${port}`,
+      "--stores=1",
+    ];
+    const child = spawn(process.execPath, args);
+    const closed = once(child, "close");
+    let said = "";
+    for (const stream of [child.stdout, child.stderr])
+      stream.setEncoding("utf8").on("data", (text: string) => (said += text));
+    try {
+      await eventually("the playground serves", () => said.includes("Serving."));
+      const children = readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, "utf8");
+      const [pd, store] = children.trim().split(" ").map(Number);
+      process.kill(store!, "SIGKILL");
+      await eventually("the store is named", () =>
+        /store-1 \(store 1 at 127\S+\) was killed/.test(said),
+      );
+      process.kill(pd!, "SIGKILL");
+      assert.equal(await closed, [1, null]);
+      assert.match(said, /pd was killed by SIGKILL\n.*all nodes have ended.*\n$/);
+    } finally {
+      child.kill("SIGINT");
+      await closed;
     }
   }));
 
