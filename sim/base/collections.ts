@@ -1,4 +1,4 @@
-/** Searches in sorted lists, and maps whose entries are made at their first use. */
+/** Searches in sorted lists. */
 
 /** Binary search for the first index at which `holds` is true. */
 export function firstOf(count: number, holds: (at: number) => boolean): number {
@@ -10,10 +10,4 @@ export function firstOf(count: number, holds: (at: number) => boolean): number {
     else low = middle + 1;
   }
   return low;
-}
-
-export function ensure<K, V>(map: Map<K, V>, key: K, create: () => NoInfer<V>): V {
-  let value = map.get(key);
-  if (value === undefined) map.set(key, (value = create()));
-  return value;
 }

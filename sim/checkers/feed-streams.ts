@@ -8,7 +8,6 @@ import type { FeedStream } from "../../client/core/ports.ts";
 import { encodeKey } from "../../engine/mvcc/keys.ts";
 import type { ChangeDataEvent, Event_Row } from "../../engine/protocol/gen/cdcpb.ts";
 import { Event_LogType, Event_Row_OpType } from "../../engine/protocol/gen/cdcpb.ts";
-import { ensure } from "../base/collections.ts";
 import type { World } from "../kernel/world.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 import { Delivery, type FeedProblem as Problem, feedViolated } from "./feed.ts";
@@ -33,7 +32,7 @@ const byClient: PerRun<Map<string, Delivery[]>> = perRun(() => new Map());
 
 /** All subscriptions of the client, including those that have ended. */
 export const subscriptionsOf = (world: World, client: string): Delivery[] =>
-  ensure(byClient(world), client, () => []);
+  byClient(world).getOrInsert(client, []);
 
 export function checkedStream(world: World, client: string, stream: FeedStream): FeedStream {
   const checker = streamChecker(world, client);
