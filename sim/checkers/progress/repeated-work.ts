@@ -69,7 +69,7 @@ function onStoreStep(world: World, { machine, effects, changes }: StoreTransitio
     const piece = effect.message;
     // The first piece asks for room, which other transfers may occupy.
     if (piece.sequence === 0) continue;
-    const needs = world.stores.filter((one) => one === machine || one.id === effect.to);
+    const needs = [machine, ...receiversOf(world, effect.to)];
     const transfer =
       piece.type === "snapshot_chunk" ? `snapshot ${piece.attempt}` : `ingestion ${piece.id}`;
     const text = `sends piece ${piece.sequence} of ${transfer} to peer ${piece.to}`;
@@ -87,6 +87,10 @@ function onStoreStep(world: World, { machine, effects, changes }: StoreTransitio
     }
   }
 }
+
+/** A machine that has lost its disk no longer has the store id under which its peers know it. */
+const receiversOf = ({ stores }: World, id: number): readonly Machine[] =>
+  stores.filter((one) => one.id === id || one.losses.some(({ store }) => store === id));
 
 /** Counts the operators that PD has made on its own, and that have not succeeded. */
 function onPlacementStep(world: World, { machine, before, after }: PlacementTransition): void {

@@ -1,7 +1,7 @@
 /** What the checks of repeated work and starvation reject, and which faults excuse it. */
 import * as assert from "uvu/assert";
 import * as idMap from "../../../engine/base/id-map.ts";
-import { countWork } from "../../../sim/checkers/progress/repeated-work.ts";
+import { countWork, watchRepeatedWork } from "../../../sim/checkers/progress/repeated-work.ts";
 import { watchStarvation } from "../../../sim/checkers/progress/starvation.ts";
 import { checkSnapshotWork } from "../../../sim/checkers/resources/store-work.ts";
 import { faultLog } from "../../../sim/cluster/fault-log.ts";
@@ -60,6 +60,20 @@ test("a cut link excuses repeated work only between its ends", () => {
     countWork(own, { kind: "piece", node: "n", text, needs: [machine, other] });
   assert.is(verdict(20, work("cut", second!)), "none");
   assert.match(verdict(7, work("sound", third!)), "sound 7 times");
+});
+
+test("a piece may be repeated to a store that is lost, but not to one that runs", () => {
+  const [, second, third] = world.stores;
+  const send = (to: number | undefined, attempt: number) => () => {
+    const message = { type: "snapshot_chunk", sequence: 1, attempt, to: 9 };
+    const effects = [{ type: "send", to, message }];
+    emit(own, STORE_STEPPED, { machine, effects, changes: [] } as never);
+  };
+  const lost = { ...third!, id: undefined, losses: [{ store: third!.id }] };
+  const own = { ...world, stores: [machine, second, lost], moduleStates: new Map() } as never;
+  watchRepeatedWork(own);
+  assert.is(verdict(20, send(third!.id, 1), undefined, own), "none");
+  assert.match(verdict(7, send(second!.id, 2), undefined, own), "7 times");
 });
 
 test("a transfer may end early only if its peer is removed", () => {
