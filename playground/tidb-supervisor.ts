@@ -3,13 +3,15 @@
  * node, it reports when it has started, and ends when its channel to the playground closes.
  */
 import { spawn } from "node:child_process";
+import { existsSync } from "node:fs";
 import { ignoreDebugSignal } from "../runtime/debug-signal.ts";
 
 /** Less than the playground waits for a node. TiDB keeps no data of its own. */
 const STOP_WITHIN_MS = 6000;
 
 const [cwd, binary = "", ...args] = process.argv.slice(2);
-const tidb = spawn(binary, args, { cwd, stdio: ["ignore", "ignore", "inherit"] });
+// TiDB prints the cause of an early end, such as a bad setting, on its standard output.
+const tidb = spawn(binary, args, { cwd, stdio: ["ignore", 2, 2] });
 let stopping = false;
 
 function stop(): void {
@@ -29,5 +31,6 @@ tidb.once("spawn", () => process.send?.("started"));
 tidb.once("error", (error) => fail(error.message));
 tidb.once("exit", (status, signal) => {
   if (stopping) process.exit(0);
-  fail(`${binary} ended with ${signal ?? `status ${status}`}; see ${cwd}.log`);
+  const log = existsSync(`${cwd}.log`) ? `; see ${cwd}.log` : "";
+  fail(`${binary} ended with ${signal ?? `status ${status}`}${log}`);
 });

@@ -1,7 +1,7 @@
 /** Sorted streams of entries, and their merge. They come in chunks, to save a promise per key. */
 import { EMPTY_KEY, escaped, type Key, prefixEnd } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
-import { likelyTupleText } from "../../engine/base/tuple-text.ts";
+import { readableKey } from "../../engine/base/tuple-text.ts";
 import type { Totals } from "./ports.ts";
 
 export interface Entry {
@@ -76,5 +76,5 @@ export const withoutPrefix = (prefix: Key, { start, end }: KeyRange): KeyRange =
 });
 
 export const quoted = (key: Key): string =>
-  (key.length <= 100 ? likelyTupleText(key) : undefined) ??
+  (key.length <= 100 ? readableKey(key) : undefined) ??
   `"${escaped(key.slice(0, 100) as Key)}${key.length > 100 ? "..." : ""}"`;

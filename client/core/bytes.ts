@@ -1,6 +1,6 @@
 /** Keys and values as users give and get them. */
 import { escaped, type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
-import { likelyTupleText } from "../../engine/base/tuple-text.ts";
+import { readableKey } from "../../engine/base/tuple-text.ts";
 import { readUtf8, utf8Size, writeUtf8 } from "../../engine/protocol/utf8.ts";
 import { misuse } from "./arguments.ts";
 import { ClientError } from "./errors.ts";
@@ -65,8 +65,8 @@ const NOT_ASCII = /[\u0080-\uffff]/;
 
 /** For messages to people: the text that a key was given as, its tuple, or else its bytes. */
 export function keyText(key: Key): string {
-  const tuple = likelyTupleText(key);
-  if (tuple !== undefined) return tuple;
+  const readable = readableKey(key);
+  if (readable !== undefined) return readable;
   const bytes = keyToBytes(key);
   const text = readUtf8(bytes, 0, bytes.length);
   return text === undefined || /\p{C}/u.test(text) ? escaped(key) : text;

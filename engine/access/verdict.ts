@@ -1,7 +1,7 @@
 /** The outcome of a permission check, and how a client is told of a refusal. */
 import { EMPTY_KEY, escaped, type Key } from "../base/bytes.ts";
 import type { KeyRange } from "../base/range.ts";
-import { likelyTupleText } from "../base/tuple-text.ts";
+import { likelyTupleText, readableKey } from "../base/tuple-text.ts";
 import { isMvccRead, isMvccWrite, REFUSE } from "../mvcc/command/refuse.ts";
 import { Error as RegionError, NotLeader, RaftEntryTooLarge } from "../protocol/gen/errorpb.ts";
 import { KeyError } from "../protocol/gen/kvrpcpb.ts";
@@ -32,7 +32,7 @@ const BACKOFF_MS = 200;
 const SHOWN_KEY_BYTES = 64;
 
 const quoted = (key: Key): string =>
-  (key.length <= SHOWN_KEY_BYTES ? likelyTupleText(key) : undefined) ??
+  (key.length <= SHOWN_KEY_BYTES ? readableKey(key) : undefined) ??
   `"${escaped(key.slice(0, SHOWN_KEY_BYTES) as Key)}${key.length > SHOWN_KEY_BYTES ? "..." : ""}"`;
 
 export const describeKey = (key: Key): string => `key ${quoted(key)}`;

@@ -3,6 +3,7 @@
  * `["links","x",5]`. A float always has a point or an exponent, and bytes are shown as `0x0aff`.
  */
 import { hex, type Key, keyToBytes } from "./bytes.ts";
+import { tableKeyText } from "./table-key-text.ts";
 
 const BYTES = 0x01;
 const STRING = 0x02;
@@ -42,6 +43,10 @@ export function likelyTupleText(key: Key): string | undefined {
   const [collection, entry] = parts.map((part) => tupleText(part as Key));
   return tupleText(key) ?? (collection && entry && `${collection} index ${entry}`);
 }
+
+/** For people: a key that is likely a tuple, or one of TiDB's tables. Undefined for any other. */
+export const readableKey = (key: Key): string | undefined =>
+  likelyTupleText(key) ?? tableKeyText(key);
 
 /** The prefixes of `key` that are tuples, from one element up to at most `maxElements`. */
 export function tuplePrefixes(key: Key, maxElements: number): Key[] {

@@ -4,7 +4,7 @@ import { keyToBytes } from "../../engine/base/bytes.ts";
 import type { Key } from "../../engine/base/bytes.ts";
 import { decodeMemcomparable } from "../../engine/base/memcomparable.ts";
 import { keyspaceOf, PREFIX_BYTES } from "../../engine/base/keyspace.ts";
-import { likelyTupleText } from "../../engine/base/tuple-text.ts";
+import { readableKey } from "../../engine/base/tuple-text.ts";
 import type { BorderKeyspace, BorderKind } from "../../engine/placement/admin/dashboard-types.ts";
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
 import { isApiV2 } from "../../engine/placement/catalog/stores.ts";
@@ -65,8 +65,8 @@ export function borderText(border: Key, kind: BorderKind, catalog?: Catalog): st
 }
 
 function shortKey(key: Key): string {
-  const tuple = likelyTupleText(key);
-  if (tuple !== undefined) return shortText(tuple);
+  const readable = readableKey(key);
+  if (readable !== undefined) return shortText(readable);
   const all = keyToBytes(key);
   if (all.length <= 2 * KEPT) return printableBytes(all);
   // A store cuts a sampled key at a fixed length, which may lie within its last character.

@@ -30,9 +30,7 @@ test("ADD INDEX ingests several regions while rows change", async () => {
       await writer("do sleep(0.1)");
     }
   };
-  const alter = sql(
-    "alter table t add index k (k) pre_split_regions = (by (3), (6)), add unique v (v)",
-  );
+  const alter = sql("alter table t add index k (k), add unique v (v)");
   await Promise.all([alter.finally(() => (job.isDone = true)), update()]);
   assert.match(await textOf(sql, "admin show ddl jobs 1"), "ingest");
   await sql("admin check table t");

@@ -1,6 +1,7 @@
 /** `stores` and `regions`, as the placement leader knows them. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { keyFromBytes } from "../../../engine/base/bytes.ts";
+import { type Key, keyFromBytes } from "../../../engine/base/bytes.ts";
+import { tableKeyText } from "../../../engine/base/table-key-text.ts";
 import type {
   BorderKeyspace,
   PeerRow,
@@ -85,10 +86,12 @@ export async function regions(text: string | undefined, flags: RegionFlags): Pro
     startHex: row.start,
     endHex: row.end,
   }));
+  const readable = (key: Key): string =>
+    (flags.isEncodingNamed === true ? undefined : tableKeyText(key)) ?? formatKey(key, flags);
   const cell = (digits: string, keyspace: BorderKeyspace | undefined): string =>
-    keyspace === undefined
+    isRaw && keyspace === undefined
       ? border(digits)
-      : namedBorder(keyFromHex(digits), keyspace, (key) => formatKey(key, flags));
+      : namedBorder(keyFromHex(digits), keyspace, readable);
   const cursor =
     list.next === undefined ? null : formatCursor({ ts: 0n, key: keyFromHex(list.next) });
   print(flags, { regions: rows, cursor }, () =>

@@ -154,6 +154,17 @@ test("a --tidb that cannot be run is refused before any node starts", () =>
     assert.match(said, /^error: --tidb: cannot run .*none/);
   }));
 
+test("if TiDB ends before it opens its log, its own words are shown", () =>
+  withDirectory(async (directory) => {
+    const mock = join(directory, "tidb-server");
+    const script = `#!${process.execPath}\nconsole.log("invalid config"); process.exitCode = 1;`;
+    writeFileSync(mock, script, { mode: 0o755 });
+    const args = [`--data-dir=${join(directory, "data")}`, `--port-base=${await freePortRange(8)}`];
+    const [status, said] = await run([...args, "--stores=1", `--tidb=${mock}`, "--once"], 60_000);
+    assert.is(status, 1, said);
+    assert.match(said, /invalid config\n.*ended with status 1\n/);
+  }));
+
 test("nodes and TiDB are found on ports that `fetch` refuses, as it does 10080", () =>
   withDirectory(async (directory) => {
     const mock = join(directory, "tidb-server");

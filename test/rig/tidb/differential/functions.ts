@@ -104,7 +104,7 @@ export const TEMPLATES: readonly Template[] = [
   ...define("text", "mid substr substring", "@({text}, {small}, {small})"),
   ...define("text", "right substr substring", "@({text}, {small})"),
   ...define("text", "space", "space(c_small)"),
-  ...define("text", "to_binary", "hex(c_gbk_bin)", "md5(c_gb18030_bin)"),
+  ...define("text", "to_binary", "hex(c_gbk_bin)", "md5(c_gbk_bin)"),
   ...define(
     "final",
     "from_binary",

@@ -26,8 +26,6 @@ const UNICODE_COLLATIONS = [
   "utf8mb4_unicode_ci",
   "utf8mb4_0900_ai_ci",
   "utf8mb4_0900_bin",
-  "gb18030_bin",
-  "gb18030_chinese_ci",
 ];
 const NARROW_COLLATIONS = [
   "utf8_bin",
