@@ -179,7 +179,7 @@ function addLiveCommands(ctl: Command): void {
     ...KEYS,
     EMBEDDED,
   ]);
-  add("locks [key]", "list the locks of a key or a range", locks, [
+  add("locks [key]", "list the locks of a key or a range, with their holders and waiters", locks, [
     ...RANGE,
     ...PAGE,
     ...KEYS,

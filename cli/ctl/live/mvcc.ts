@@ -11,6 +11,7 @@ import { CommandError, EXIT } from "../../common/failure.ts";
 import { formatKey } from "../../common/keys.ts";
 import { readKey, readRange, usage } from "./input.ts";
 import type { RangeFlags } from "./input.ts";
+import { waiterFinder } from "./lock-waiters.ts";
 import { print, table } from "./output.ts";
 import type { Columns } from "./output.ts";
 import { notePage, takePage } from "./paging.ts";
@@ -28,9 +29,13 @@ interface LockRow {
   readonly ageMs: number;
   readonly ttlMs: number;
   readonly asyncCommit: boolean;
+  /** The start timestamps of the waiting transactions; null if the store does not tell them. */
+  readonly waiters: readonly bigint[] | null;
 }
 
 const LOCKS_PER_REQUEST = 256;
+/** More timestamps would not fit the column. */
+const SHOWN_WAITERS = 2;
 const TYPES: Readonly<Record<number, string>> = {
   [Op.Put]: "put",
   [Op.Del]: "delete",
@@ -47,7 +52,13 @@ const LOCK_COLUMNS: Columns<LockRow> = {
   AGE: ({ ageMs }) => `${(ageMs / 1000).toFixed(1)}s`,
   TTL: ({ ttlMs }) => `${(ttlMs / 1000).toFixed(1)}s`,
   PRIMARY: ({ primary }) => primary,
+  WAITERS: ({ waiters }) => (waiters === null ? "?" : waitersText(waiters)),
 };
+
+function waitersText(waiters: readonly bigint[]): string {
+  const more = waiters.length - SHOWN_WAITERS;
+  return `${waiters.slice(0, SHOWN_WAITERS).join(",") || "-"}${more > 0 ? ` +${more}` : ""}`;
+}
 
 const msOf = (ts: bigint): number => physicalOf(Timestamp(ts));
 
@@ -121,18 +132,23 @@ async function findLocks(
     (lock) => holdersOf(lock).reduce((n, one) => n + lock.key.length + one.primaryLock.length, 0),
     ({ key }) => ({ ts: 0n, key }),
   );
-  const found = rows.flatMap((lock) =>
-    holdersOf(lock).map((holder) => ({
-      key: formatKey(lock.key, flags),
-      type: TYPES[lock.lockType] ?? String(lock.lockType),
-      startTs: holder.lockVersion,
-      forUpdateTs: holder.lockForUpdateTs,
-      primary: formatKey(holder.primaryLock, flags),
-      ageMs: msOf(now) - msOf(holder.lockVersion),
-      ttlMs: holder.lockTtl,
-      asyncCommit: holder.useAsyncCommit,
-    })),
-  );
+  const waitersOf = waiterFinder(session);
+  const found: LockRow[] = [];
+  for (const lock of rows) {
+    for (const holder of holdersOf(lock)) {
+      found.push({
+        key: formatKey(lock.key, flags),
+        type: TYPES[lock.lockType] ?? String(lock.lockType),
+        startTs: holder.lockVersion,
+        forUpdateTs: holder.lockForUpdateTs,
+        primary: formatKey(holder.primaryLock, flags),
+        ageMs: msOf(now) - msOf(holder.lockVersion),
+        ttlMs: holder.lockTtl,
+        asyncCommit: holder.useAsyncCommit,
+        waiters: await waitersOf(lock.key, holder.lockVersion),
+      });
+    }
+  }
   return { locks: found, cursor };
 }
 
