@@ -3,6 +3,7 @@
  * library uses them, so prom-client itself is not loaded: it does not run in an ES module bundle.
  */
 import type { Metric, Registry } from "prom-client";
+import type { Distribution } from "./histogram.ts";
 import { BUCKETS, type LatencyTable } from "./latency.ts";
 
 /** One sample of a metric family. */
@@ -19,8 +20,18 @@ export interface Family {
   readonly read: () => readonly Sample[];
 }
 
+/** A histogram whose distributions are read at each scrape. */
+export interface HistogramFamily {
+  readonly name: string;
+  readonly help: string;
+  readonly read: () => readonly (Pick<Sample, "labels"> & {
+    readonly distribution: Distribution;
+  })[];
+}
+
 export interface Families {
   add(family: Family): void;
+  addHistogram(family: HistogramFamily): void;
   /** Adds a latency histogram and a failure counter. `subject` names the calls, in the plural. */
   addLatency(name: string, subject: string, table: LatencyTable): void;
 }
@@ -29,8 +40,17 @@ export interface Families {
 export function familiesIn(registry: Registry): Families {
   return {
     add: (family) => addFamily(registry, family),
+    addHistogram: (family) => addHistogram(registry, family),
     addLatency(name, subject, table) {
-      registry.registerMetric(histogram(name, `Duration of ${subject}, in seconds`, table));
+      addHistogram(registry, {
+        name,
+        help: `Duration of ${subject}, in seconds`,
+        read: () =>
+          Array.from(table.entries(), ([type, { buckets, sumSeconds: sum, count }]) => ({
+            labels: { type },
+            distribution: { bounds: BUCKETS, buckets, sum, count },
+          })),
+      });
       addFamily(registry, {
         name: name.replace(/_duration_seconds$/, "_fail_total"),
         help: `Number of failed ${subject}`,
@@ -57,21 +77,21 @@ function addFamily(registry: Registry, { name, help, type, read }: Family): void
   registry.registerMetric(metric as unknown as Metric);
 }
 
-/** Has the shape of prom-client's histogram, but reads its buckets from `table`. */
-function histogram(name: string, help: string, table: LatencyTable): Metric {
+/** Has the shape of prom-client's histogram. */
+function addHistogram(registry: Registry, { name, help, read }: HistogramFamily): void {
   const get = (): Promise<object> => {
     const values: object[] = [];
-    for (const [type, { buckets, sumSeconds, count }] of table.entries()) {
+    for (const { labels, distribution } of read()) {
+      const { bounds, buckets, sum, count } = distribution;
       let total = 0;
-      for (const [i, bound] of [...BUCKETS, Number.POSITIVE_INFINITY].entries()) {
+      for (const [i, le] of [...bounds, "+Inf"].entries()) {
         total += buckets[i] ?? 0;
-        const le = bound === Number.POSITIVE_INFINITY ? "+Inf" : bound;
-        values.push({ metricName: `${name}_bucket`, labels: { type, le }, value: total });
+        values.push({ metricName: `${name}_bucket`, labels: { ...labels, le }, value: total });
       }
-      values.push({ metricName: `${name}_sum`, labels: { type }, value: sumSeconds });
-      values.push({ metricName: `${name}_count`, labels: { type }, value: count });
+      values.push({ metricName: `${name}_sum`, labels: { ...labels }, value: sum });
+      values.push({ metricName: `${name}_count`, labels: { ...labels }, value: count });
     }
     return Promise.resolve({ name, help, type: "histogram", values, aggregator: "sum" });
   };
-  return { name, help, get, reset: () => undefined } as unknown as Metric;
+  registry.registerMetric({ name, help, get, reset: () => undefined } as unknown as Metric);
 }

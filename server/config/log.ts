@@ -2,7 +2,7 @@
 import type { Rotation } from "../../runtime/log-file.ts";
 import type { Level, LogFormat, Redaction } from "../../runtime/log.ts";
 import { defaultsOf, type FileOf } from "./setting.ts";
-import { LOG_SETTINGS, REDACTION_SETTINGS } from "./settings/shared.ts";
+import { LOG_SETTINGS, REDACTION_SETTINGS, SLOW_LOG_SETTINGS } from "./settings/shared.ts";
 
 type LogFile = FileOf<typeof LOG_SETTINGS & typeof REDACTION_SETTINGS>;
 
@@ -21,6 +21,9 @@ export interface LogSettings {
   readonly logRotation: Rotation;
   readonly logRedaction: Redaction;
 }
+
+export const slowLogThresholdMs = (file: FileOf<typeof SLOW_LOG_SETTINGS>): number =>
+  file["slow-log-threshold"] ?? defaultsOf(SLOW_LOG_SETTINGS)["slow-log-threshold"];
 
 export function logSettings(flags: LogFlags, file: LogFile): LogSettings {
   const mebibytes = file["log.file.max-size"] ?? 0;

@@ -2,11 +2,12 @@
 import { type FileOf, type SchemaOf, schemaOf } from "./setting.ts";
 import { LOAD_SETTINGS, RAFT_SETTINGS, SPLIT_SETTINGS } from "./settings/regions.ts";
 import { ADDRESS_SETTINGS, BR_SETTINGS, PLUGIN_SETTINGS } from "./settings/services.ts";
-import { LOG_SETTINGS, SECURITY_SETTINGS } from "./settings/shared.ts";
+import { LOG_SETTINGS, SECURITY_SETTINGS, SLOW_LOG_SETTINGS } from "./settings/shared.ts";
 import { CAPACITY_SETTINGS, ENGINE_SETTINGS, STORAGE_SETTINGS } from "./settings/storage.ts";
 import { TRANSACTION_SETTINGS } from "./settings/transactions.ts";
 
 export const TIKV_SETTINGS: typeof LOG_SETTINGS &
+  typeof SLOW_LOG_SETTINGS &
   typeof ADDRESS_SETTINGS &
   typeof SECURITY_SETTINGS &
   typeof STORAGE_SETTINGS &
@@ -19,6 +20,7 @@ export const TIKV_SETTINGS: typeof LOG_SETTINGS &
   typeof SPLIT_SETTINGS &
   typeof LOAD_SETTINGS = {
   ...LOG_SETTINGS,
+  ...SLOW_LOG_SETTINGS,
   ...ADDRESS_SETTINGS,
   ...SECURITY_SETTINGS,
   ...STORAGE_SETTINGS,

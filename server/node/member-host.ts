@@ -20,6 +20,8 @@ import type { NodeDisk } from "../../runtime/files/node-disk.ts";
 import { describeError, type Logger } from "../../runtime/log.ts";
 import { Requests } from "../service/requests.ts";
 import { Streams } from "../service/streams.ts";
+import { timingLogWrite } from "../timing/log-writes.ts";
+import type { Histogram } from "../../runtime/metrics/histogram.ts";
 import { closeLog } from "./close-log.ts";
 import { FileWatch } from "./file-watch.ts";
 import { type Failed, logEffect } from "./node.ts";
@@ -39,6 +41,10 @@ export interface MemberHostOptions extends Pacing {
   /** The response that the caller gets. */
   readonly responseOf: (reply: engine.PlacementReply) => unknown;
   readonly called?: (call: PlacementCall) => void;
+  /** Sees the state after each step. */
+  readonly stepped?: (state: PlacementState) => void;
+  /** Gets the seconds of each write of the log. */
+  readonly logWrites?: Histogram;
   /** The store's disk, in an embedded database. */
   readonly sibling?: NodeDisk;
 }
@@ -71,7 +77,13 @@ export class MemberHost {
     this.#disk = disk;
     this.#options = options;
     this.driver = createDriver<PlacementState, PlacementInput, PlacementEffect>({
-      machine: engine,
+      machine: {
+        step(before, now, inputs) {
+          const next = engine.step(before, now, inputs);
+          options.stepped?.(next.state);
+          return next;
+        },
+      },
       state,
       effects,
       perform: (effect) => this.#perform(effect),
@@ -134,7 +146,7 @@ export class MemberHost {
         options.send(effect);
         return;
       case "write":
-        this.#disk.perform(effect, this.driver.push);
+        this.#disk.perform(effect, timingLogWrite(effect, options.logWrites, this.driver.push));
         return;
       case "reply":
         this.requests.answer(effect.ticket, options.responseOf(effect.reply));

@@ -36,6 +36,8 @@ import { ADDRESSES_PATH, MemberLocator, SEARCH_MS } from "./member-locator.ts";
 import { every } from "../../runtime/periodic.ts";
 import { MemberChecks } from "../peers/member-problems.ts";
 import { readClocks } from "../../runtime/clock.ts";
+import { Histogram } from "../../runtime/metrics/histogram.ts";
+import { WindowSaves } from "../status/member-alert-series.ts";
 import { LatencyTable } from "../../runtime/metrics/latency.ts";
 import { CatalogChunks } from "../peers/catalog-chunks.ts";
 import { createTransport } from "../peers/network.ts";
@@ -142,7 +144,10 @@ class Member {
   constructor(settings: PdSettings, opened: OpenedMember, logger: Logger, failed: Failed) {
     this.#settings = settings;
     this.#logger = logger;
+    const [logWrites, saves] = [new Histogram(), new WindowSaves()];
     this.#host = new MemberHost(opened, {
+      logWrites,
+      stepped: (state) => saves.observe(state),
       logger,
       failed,
       send: ({ to, message }) => {
@@ -193,6 +198,8 @@ class Member {
       settings,
       tls,
       calls,
+      logWrites,
+      saves,
       heat: this.#heat,
       gcFindings: () => this.#collector?.findings(),
       logger: this.#logger,

@@ -29,6 +29,8 @@ import { JobRunner, type JobRunnerOptions } from "../../runtime/jobs/jobs.ts";
 import { describeError, type Logger } from "../../runtime/log.ts";
 import { Requests } from "../service/requests.ts";
 import { Streams } from "../service/streams.ts";
+import { timingLogWrite } from "../timing/log-writes.ts";
+import type { RequestTimer } from "../timing/request-timer.ts";
 import { TIMERS } from "../../runtime/timers.ts";
 import { closeLog } from "./close-log.ts";
 import { FileWatch } from "./file-watch.ts";
@@ -64,6 +66,8 @@ export interface StoreHostOptions
   readonly runPlugin?: (effect: EffectOf<"run_plugin">) => void;
   /** An embedded database needs none: all its clients finish the commits that they meet. */
   readonly finishCommit?: (lock: EffectOf<"finish_commit">["lock"]) => Promise<void>;
+  /** An embedded database has no timer, and so no slow log. */
+  readonly timer?: RequestTimer;
   /** Sees each request that has been admitted. */
   readonly requested?: (call: TikvCall) => void;
   readonly cancelled?: (ticket: Ticket) => void;
@@ -102,6 +106,8 @@ export class StoreHost {
   readonly meter: engine.IoMeter;
   readonly reader: engine.LocalReader = new engine.LocalReader();
   readonly files: FileWatch;
+  /** How often the store has reported damaged data. */
+  corruptions = 0;
   readonly #tables: TableCache;
   readonly #disk: NodeDisk;
   readonly #options: StoreHostOptions;
@@ -114,12 +120,15 @@ export class StoreHost {
     this.meter = new engine.IoMeter(tables.reads.io);
     this.#disk = disk;
     this.#options = options;
-    const { coprocessor, logger, worker, workerArguments } = options;
+    const { coprocessor, logger, timer, worker, workerArguments } = options;
     const ports = coprocessor && { coprocessor };
     this.driver = createDriver<StoreState, StoreInput, StoreEffect>({
       machine: {
-        step: (before, now, inputs) =>
-          engine.step(this.reader.beforeStep(before), now, tables, inputs, ports),
+        step: (before, now, inputs) => {
+          const next = engine.step(this.reader.beforeStep(before), now, tables, inputs, ports);
+          timer?.stepped(next.state, now.monotonicMs, inputs, next.effects);
+          return next;
+        },
       },
       state,
       effects,
@@ -172,6 +181,7 @@ export class StoreHost {
     });
     this.requests = new Requests({
       admission: this.admission,
+      observer: timer,
       request: (ticket, method, request, carrier) => {
         const traits = (carrier as RpcCall | undefined)?.traits;
         // The service table pairs each method with its request.
@@ -246,7 +256,10 @@ export class StoreHost {
         options.send(effect);
         return;
       case "write":
-        this.#disk.perform(effect, this.driver.push);
+        this.#disk.perform(
+          effect,
+          timingLogWrite(effect, options.timer?.durations.append, this.driver.push),
+        );
         return;
       case "read":
         this.#disk.performRead(effect, this.driver.push, this.#fail);
@@ -277,6 +290,9 @@ export class StoreHost {
         this.driver.defer({ type: "resume" });
         return;
       case "log":
+        // Only the errors about damaged data name a place in a file.
+        if (effect.level === "error" && effect.fields?.["offset"] !== undefined)
+          this.corruptions += 1;
         logEffect(options.logger, effect);
         return;
       case "stop":

@@ -41,6 +41,9 @@ import { createServiceHandler, methodName } from "../service/handler.ts";
 import type { AdmissionStatistics } from "../../engine/service/admission/admission.ts";
 import { AdmissionReporter } from "../status/admission-status.ts";
 import { KeySampler } from "../status/key-sampler.ts";
+import { RequestTimer } from "../timing/request-timer.ts";
+import { SlowLog } from "../timing/slow-log.ts";
+import { slowLogThresholdMs } from "../config/log.ts";
 import { statusRoutes } from "../status/store-status.ts";
 import { StoreMessages } from "../peers/store-messages.ts";
 import { createStoreDirectory } from "../peers/store-directory.ts";
@@ -183,7 +186,9 @@ class Store {
     const admission = (): AdmissionStatistics => this.#host.admission.statistics();
     const reporter = new AdmissionReporter(admission, performance.now());
     const sampler = new KeySampler(() => this.#driver.state);
+    const timer = new RequestTimer(new SlowLog(logger, slowLogThresholdMs(settings.file)));
     this.#host = new StoreHost(opened, {
+      timer,
       logger,
       failed,
       worker: new URL("../../runtime/jobs/store-worker.js", import.meta.url),
@@ -227,6 +232,8 @@ class Store {
           jobs,
           admission,
           requests,
+          timer,
+          corruptions: () => this.#host.corruptions,
         }),
       ),
     );

@@ -62,6 +62,8 @@ export interface Transport {
   accept(socket: Socket): void;
   /** Bytes waiting to be sent and messages dropped, over all peers. */
   load(): { readonly queuedBytes: number; readonly dropped: number };
+  /** The messages dropped for each peer that has been sent any, without pieces of tables. */
+  undelivered(): ReadonlyMap<number, number>;
   close(): void;
 }
 
@@ -122,6 +124,7 @@ export function createTransport(options: TransportOptions): Transport {
       }
       return { queuedBytes, dropped };
     },
+    undelivered: () => new Map(Array.from(peers, ([id, { dropped }]) => [id, dropped])),
     close() {
       closed = true;
       stopKeepalives();

@@ -17,9 +17,18 @@ import { RecentMap } from "../../runtime/recent-map.ts";
  */
 export interface Asker {
   readonly admission?: Admission;
+  readonly observer?: RequestObserver | undefined;
   /** `call` is the call that has carried the request, if there is one. */
   readonly request: (ticket: Ticket, method: string, request: unknown, call?: object) => void;
   readonly cancelled: (ticket: Ticket) => void;
+}
+
+/** Sees each request from its submission to its outcome. */
+export interface RequestObserver {
+  asked(ticket: Ticket, method: string, request: unknown, waiter: Waiter): void;
+  /** Returns the response that the caller gets. */
+  answered(ticket: Ticket, response: unknown): unknown;
+  dropped(ticket: Ticket, how: "refused" | "cancelled"): void;
 }
 
 type Prepared = { readonly request: unknown } | { readonly response: unknown };
@@ -50,6 +59,7 @@ export class Requests implements Server {
 
   ask(method: string, request: unknown, waiter: Waiter): Ticket {
     const ticket = (this.#last = nextTicket(this.#last));
+    this.#asker.observer?.asked(ticket, method, request, waiter);
     const preparation = this.prepare?.(method, request);
     if (preparation === undefined) {
       this.#add(ticket, method, request, waiter);
@@ -88,10 +98,12 @@ export class Requests implements Server {
   }
 
   answer(ticket: Ticket, response: unknown): void {
-    this.#waiting.take(ticket)?.answered(response);
+    const timed = this.#asker.observer?.answered(ticket, response) ?? response;
+    this.#waiting.take(ticket)?.answered(timed);
   }
 
   refuse(ticket: Ticket, code: number, message: string): void {
+    this.#asker.observer?.dropped(ticket, "refused");
     this.#waiting.take(ticket)?.refused(code, message);
   }
 
@@ -99,6 +111,7 @@ export class Requests implements Server {
   cancel(ticket: Ticket): void {
     const waiter = this.#waiting.take(ticket);
     if (waiter === undefined) return;
+    this.#asker.observer?.dropped(ticket, "cancelled");
     waiter.cancelled?.();
     this.#asker.cancelled(ticket);
   }

@@ -24,6 +24,8 @@ import { registryOf } from "../pd-api/context.ts";
 import { withLogLevel } from "../pd-api/log-level.ts";
 import { pdApiRoutes } from "../pd-api/router.ts";
 import { healthFamilies } from "./health-status.ts";
+import { addMemberAlertSeries, storeTotals, type WindowSaves } from "./member-alert-series.ts";
+import type { Histogram } from "../../runtime/metrics/histogram.ts";
 import { metricsWithRegionStatus } from "./region-status.ts";
 
 const SET_CONFIG = "POST /pd/api/v1/config";
@@ -32,6 +34,8 @@ export interface Observed extends DashboardContext {
   readonly grpc: GrpcServer;
   readonly transport: Transport;
   readonly calls: LatencyTable;
+  readonly logWrites: Histogram;
+  readonly saves: WindowSaves;
   readonly heat: HeatRecorder;
   readonly logger: Logger;
 }
@@ -40,6 +44,7 @@ export function placementRoutes(observed: Observed): Routes {
   const metrics = placementMetrics(observed);
   for (const family of [expiryFamily(observed.tls), ...healthFamilies(observed)])
     metrics.add(family);
+  addMemberAlertSeries(metrics, () => observed.driver.state, observed.logWrites, observed.saves);
   const api = new Map(pdApiRoutes(observed));
   return new Map([
     ...api,
@@ -67,6 +72,7 @@ function clusterSamples(state: PlacementState): readonly Sample[] {
     store_offline_count: count("Offline"),
     store_tombstone_count: count("Tombstone"),
     store_low_space_count: stores.filter(({ isLowSpace }) => isLowSpace).length,
+    ...storeTotals(context, stores),
     region_count: regions,
     ...(!isCollectingReports(context, context.config.storeDisconnectedMs) && {
       leader_count: stores.reduce((sum, { load }) => sum + load.leaders, 0),
@@ -80,7 +86,7 @@ function placementMetrics({ driver, grpc, transport, calls }: Observed): Metrics
   metrics.addLatency("pd_grpc_msg_duration_seconds", "gRPC requests to the PD member", calls);
   metrics.add({
     name: "pd_cluster_status",
-    help: "Number of stores in each state, of regions and of region leaders; PD followers report only regions",
+    help: "Number of stores in each state, of regions and of region leaders, and the stores' used and total bytes; PD followers report only regions",
     type: "gauge",
     read: () => clusterSamples(state()),
   });

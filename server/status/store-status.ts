@@ -10,6 +10,10 @@ import type { Driver } from "../../runtime/driver.ts";
 import { withTikvLabels } from "../../runtime/metrics/tikv-labels.ts";
 import type { AdmissionStatistics } from "../../engine/service/admission/admission.ts";
 import { admissionFamilies } from "./admission-status.ts";
+import { addAlertSeries } from "./alert-series.ts";
+import { timedMethod } from "../timing/methods.ts";
+import type { RequestTimer } from "../timing/request-timer.ts";
+import { STAGES } from "../timing/trace.ts";
 import { engineFamilies, engineStatus } from "./engine-status.ts";
 import type { ObservedEngine } from "./engine-status.ts";
 import type { GrpcServer } from "../../runtime/grpc/server.ts";
@@ -27,12 +31,14 @@ import { INVENTORY_PATH, serveInventory } from "./inventory.ts";
 import { ioFamilies } from "./io-status.ts";
 import { Readiness } from "../../engine/service/readiness.ts";
 import { TIMERS } from "../../runtime/timers.ts";
-import { capacityOf } from "../../engine/store/disk/usage.ts";
+import { capacityOf, diskUsage } from "../../engine/store/disk/usage.ts";
 import { regionsToRepair } from "../../engine/store/query.ts";
 import { remainingTables } from "../../engine/store/verification/pass.ts";
 
 /** TiDB logs two warnings every 12 s unless `/config` has this interval. */
 const NO_LOG_BACKUP = { "log-backup.enable": false, "log-backup.max-flush-interval": "3m" };
+
+const AVAILABLE_SAMPLE = /^(tikv_store_size_bytes\{type="available"\}) .*/m;
 
 /** The parts of the store that the routes read. No route modifies them. */
 export interface Observed {
@@ -45,6 +51,8 @@ export interface Observed {
   readonly jobs: JobRunner;
   readonly requests: Requests;
   readonly admission: () => AdmissionStatistics;
+  readonly timer: RequestTimer;
+  readonly corruptions: () => number;
 }
 
 export function statusRoutes(observed: Observed): Routes {
@@ -61,11 +69,13 @@ export function statusRoutes(observed: Observed): Routes {
   for (const family of engineFamilies(storage)) metrics.add(family);
   for (const family of ioFamilies(observed.tables.reads.io)) metrics.add(family);
   for (const family of admissionFamilies(observed.admission)) metrics.add(family);
+  for (const family of observed.timer.durations.families()) metrics.addHistogram(family);
+  addAlertSeries(metrics, { ...observed, state });
   return new Map<string, Answer>([
     ["/status", () => json({ ...statusOf(state()), ...engineStatus(storage) })],
     ["/config", (_, query, request) => json(configOf(observed, query, request))],
     ["/ready", async () => readyPage(await new Promise((resolve) => readiness.check(resolve)))],
-    ["/metrics", (_, query) => metricsPage(metrics, query.get("labels"))],
+    ["/metrics", (_, query) => metricsPage(observed, metrics, query.get("labels"))],
     [INVENTORY_PATH, (_, query) => serveInventory(state(), observed.tables, query)],
   ]);
 }
@@ -89,11 +99,19 @@ function configOf(
 }
 
 /** One page has one set of labels, so that a sum counts each call once. */
-async function metricsPage(metrics: Metrics, labels: string | null): Promise<Page> {
+async function metricsPage(
+  { driver, tables }: Observed,
+  metrics: Metrics,
+  labels: string | null,
+): Promise<Page> {
   if (labels === null) return metrics.page();
   if (labels !== "tikv") return text('labels must be "tikv"\n', 400);
   const page = await metrics.page();
-  return { ...page, body: withTikvLabels(page.body) };
+  const { config, storage, disk } = driver.state;
+  // TiKV's available space is what PD is told: it counts a configured capacity and the reserve.
+  const { available } = diskUsage(config, storage, tables.disk, disk.freeBytes);
+  const body = withTikvLabels(page.body, (method) => timedMethod(method).label);
+  return { ...page, body: body.replace(AVAILABLE_SAMPLE, `$1 ${available}`) };
 }
 
 function statusOf(state: StoreState): object {
@@ -127,7 +145,7 @@ const collectionOf = ({ safePoint, gc }: StoreState): object => ({
   removed: gc.removed,
 });
 
-function storeMetrics({ driver, grpc, transport, calls, tables }: Observed): Metrics {
+function storeMetrics({ driver, grpc, transport, calls, tables, timer }: Observed): Metrics {
   const metrics = createMetrics();
   metrics.addLatency("tikv_grpc_msg_duration_seconds", "gRPC requests to the store", calls);
   metrics.add({
@@ -136,6 +154,12 @@ function storeMetrics({ driver, grpc, transport, calls, tables }: Observed): Met
     type: "counter",
     read: () =>
       [...calls.entries()].map(([type, { count }]) => ({ labels: { type }, value: count })),
+  });
+  metrics.add({
+    name: "tikv_server_slow_requests_total",
+    help: "Requests that have taken slow-log-threshold or longer, by the stage that took longest",
+    type: "counter",
+    read: () => STAGES.map((cause, i) => ({ labels: { cause }, value: timer.slowLog.counts[i]! })),
   });
   metrics.add({
     name: "tikv_raftstore_region_count",

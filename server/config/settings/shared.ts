@@ -38,6 +38,16 @@ export const LOG_SETTINGS = {
   },
 } as const;
 
+/** Only a store has a slow log. */
+export const SLOW_LOG_SETTINGS = {
+  "slow-log-threshold": {
+    kind: "duration",
+    bounds: ["0s", "24h"],
+    default: "1s",
+    meaning: "a request that takes this long is [logged](../operate/slow-requests.md)",
+  },
+} as const;
+
 export const REDACTION_SETTINGS = {
   "security.redact-info-log": {
     kind: "redaction",

@@ -71,7 +71,11 @@ test("the tables are what the declarations give", () => {
   const ofMember = tablesOf("`pd-server`", memberDefault);
   const ofBoth = tablesOf("both servers", storeDefault);
   checkParts("docs/reference/settings.md", {
-    addresses: ofStore(services.ADDRESS_SETTINGS, shared.CERTIFICATE_SETTINGS),
+    addresses: ofStore(
+      services.ADDRESS_SETTINGS,
+      shared.SLOW_LOG_SETTINGS,
+      shared.CERTIFICATE_SETTINGS,
+    ),
     storage: ofStore(storage.STORAGE_SETTINGS, storage.CAPACITY_SETTINGS),
     engine: ofStore(storage.ENGINE_SETTINGS),
     transactions: ofStore(TRANSACTION_SETTINGS),

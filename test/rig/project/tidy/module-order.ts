@@ -58,6 +58,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "plugins/core/",
       "certificates/",
       "service/",
+      "timing/",
       "peers/",
       "config/",
       "access/",
