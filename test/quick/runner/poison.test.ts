@@ -2,6 +2,7 @@ import { runInThisContext } from "node:vm";
 import * as assert from "uvu/assert";
 import { createWire } from "../../../engine/base/wire.ts";
 import { suite } from "../../harness.ts";
+import { SIMULATED_FOLDERS } from "../../../cli/sim/coverage/simulated.ts";
 import { withoutAmbience } from "../../rig/runner/poison.ts";
 
 const test = suite("poison");
@@ -90,6 +91,22 @@ test("the tick of a real node may read the runtime's clock, but the engine may r
     "number",
   );
   assert.throws(() => withoutAmbience(() => tick(clockIn("engine/timers"))), /nondeterminism/);
+});
+
+test("each simulated folder is watched in a turn of its own, and a real node is not", async () => {
+  type Turn = (tell: (result: string) => void) => void;
+  const code = "(tell) => { try { Date.now(); tell('read'); } catch { tell('refused'); } }";
+  const inFile = (file: string): Turn =>
+    runInThisContext(code, { filename: `/dist/${file}.js` }) as Turn;
+  const later = setImmediate;
+  for (const folder of SIMULATED_FOLDERS) {
+    const turn = inFile(`${folder}/a`);
+    assert.is(await withoutAmbience(() => new Promise((tell) => later(turn, tell))), "refused");
+  }
+  for (const file of ["server/node/a", "server/peers/a", "client/node/transport"]) {
+    const result = await withoutAmbience(() => new Promise<string>(inFile(file)));
+    assert.is(result, "read", file);
+  }
 });
 
 test.run();

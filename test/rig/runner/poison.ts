@@ -25,12 +25,13 @@ export function withoutAmbience<T>(body: () => T): T {
 }
 
 /** What runs here must not ask: frames of the project but for the runtime's own. */
-const WATCHED = /\/dist\/(?:bench|engine|scenarios|sim|test)\//;
+const WATCHED =
+  /\/dist\/(?:bench|engine|scenarios|sim|test|(?:client|backup|server\/plugins)\/core)\//;
 /**
  * A real node or client, which another test file keeps running, has the engine on its stack too.
  */
 const REAL =
-  /\/dist\/runtime\/(?:(?:driver|timers)\.|node\/|network\/|peers\/|client\/(?:transport|clock)\.)/;
+  /\/dist\/(?:runtime\/(?:driver\.|timers\.|network\/)|server\/(?:node|peers)\/|client\/node\/(?:transport|clock)\.)/;
 
 /**
  * Throws where watched code is on the stack. An asynchronous body leaves turns of the event loop to

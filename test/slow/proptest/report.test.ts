@@ -44,7 +44,7 @@ test("a transaction has its source, reads, puts, deletes and locks", async () =>
   shows(
     report,
     "commit of a/1, a/2, with only a lock on c has succeeded\nT3 (serializable isolation) began at",
-    /T3 .* in shop \(\S*test\/simulation\/report\.test\..s:\d+\)/,
+    /T3 .* in shop \(\S*test\/slow\/proptest\/report\.test\..s:\d+\)/,
     "get a/1 = old (from T1)\nget b = nothing\nscan prefix a/: stopped after 1 key\n",
     "put a/1 = new\\x0aline\ndelete a/2 (not read; it was old from T2)\nlock c\n",
     "get a/2 = nothing (deleted by T3)\nits body threw an error: no",

@@ -1,5 +1,5 @@
 /**
- * Measures loads with their work: the number of functions and blocks that the engine executes, as
+ * Measures loads with their work: the number of functions and blocks that the client executes, as
  * V8 counts them for coverage. Unlike CPU time, it is the same in each run. It needs a thread of
  * its own, because V8 counts only in code that is loaded after the counting has begun.
  */
@@ -18,7 +18,7 @@ const { measureWatch } = await import("./watch-loads.ts");
 async function takeWork(): Promise<number> {
   const { result } = await session.post("Profiler.takePreciseCoverage");
   return result
-    .filter(({ url }) => /\/engine\/(client|base)\//.test(url))
+    .filter(({ url }) => /\/dist\/(client\/core|engine\/base)\//.test(url))
     .flatMap(({ functions }) => functions.flatMap(({ ranges }) => ranges))
     .reduce((sum, { count }) => sum + count, 0);
 }
