@@ -2,7 +2,7 @@
 // threads and processes. Each module is in one chunk, so a class is the same for every entry point.
 // Node needs three times as long to load the modules one by one. They stay in a clone, for the
 // tests and for the simulator's tools, which name and replace single modules.
-import { chmodSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { chmodSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
@@ -40,7 +40,7 @@ const REPLACED = [
   "embedded/nodes",
   "runtime/jobs/store-worker",
 ];
-/** Entry points that a module starts by `new URL("../tools/NAME.js", import.meta.url)`. */
+/** Entry points that a module starts by `new URL("NAME.js", import.meta.url)`. */
 const STARTED = [
   "playground/tidb-supervisor",
   "chaos/processes/reaper",
@@ -244,6 +244,9 @@ for (const module of REPLACED) {
 // In a clone, npx sets this mode only at its first call, so a new dist would lack it.
 const command = join(root, manifest.bin.rutile);
 if ((statSync(command).mode & 0o100) === 0) chmodSync(command, 0o755);
+// A clone that has built 0.14.0 still has that command, which would run the old code under this
+// release's version number.
+rmSync(join(dist, "runtime/cli.js"), { force: true });
 
 // Below dist, the package's name means the compiled modules. This file is not shipped.
 const exports = Object.fromEntries(
