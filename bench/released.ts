@@ -45,6 +45,7 @@ const MODULES = {
   embedded: ["../embedded/index.js", "embedded/index.js"],
   ctl: ["ctl/commands/all.js", "../admin/cli/ctl.js"],
   backup: ["backup/command.js", "../admin/cli/backup.js"],
+  backupPorts: ["../backup/core/ports.js", "../engine/client/backup/ports.js"],
 } as const;
 
 export type ModuleName = keyof typeof MODULES;

@@ -1,5 +1,6 @@
 /** The collections in the embedded database `collections` of each release since 0.12.0. */
 import { z } from "zod";
+import { type ModuleName, moduleOf } from "../../../bench/released.ts";
 import type * as Client from "../../../client/index.ts";
 import type * as Embedded from "../../../embedded/index.ts";
 
@@ -72,8 +73,8 @@ export interface CollectionFacts {
   readonly built: number;
 }
 
-export async function librariesOf(cli: URL): Promise<Libraries> {
-  const load = (name: string): Promise<object> => import(new URL(`${name}/index.js`, cli).href);
+export async function librariesOf(cli: string): Promise<Libraries> {
+  const load = (name: ModuleName): Promise<object> => import(moduleOf(cli, name).href);
   return { ...(await load("client")), ...(await load("embedded")) } as Libraries;
 }
 

@@ -6,8 +6,7 @@ import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { pathToFileURL } from "node:url";
-import { type Release, releasedCli, RELEASES } from "../../../bench/released.ts";
+import { moduleOf, type Release, releasedCli, RELEASES } from "../../../bench/released.ts";
 import { fail } from "../../../engine/base/assert.ts";
 import { Key } from "../../../engine/base/bytes.ts";
 import { Backoff } from "../../../client/core/calls/backoff.ts";
@@ -121,7 +120,7 @@ async function follow({ address }: Node): Promise<(ts: bigint) => Promise<void>>
   rmSync(directory, { recursive: true, force: true });
   const flags = ["--pd", address, "--follow", "--flush-interval", "1s", "--json"];
   // With small files, a small commit needs a segment with parts. The sizes have no flag.
-  const sizes = JSON.stringify(new URL("../engine/client/backup/ports.js", pathToFileURL(cli)));
+  const sizes = JSON.stringify(moduleOf(cli, "backupPorts"));
   const shrink = `data:text/javascript,(await import(${sizes})).DEFAULT_SIZES.fileBytes = 8192`;
   const preload = RELEASES[release].level >= 4 ? ["--import", shrink] : [];
   const child = spawn(process.execPath, [...preload, cli, "backup", directory, ...flags]);
@@ -152,7 +151,7 @@ const isKept = (path: string): boolean =>
   !/^lock\.|^space_placeholder|^\.gitignore$|\.(toml|log)$/.test(basename(path));
 
 function writeEmbedded(name: "closed" | "killed", scratch: string): void {
-  const entry = new URL("embedded/index.js", pathToFileURL(cli));
+  const entry = moduleOf(cli, "embedded");
   const program = `
     const { open } = await import(${JSON.stringify(entry)});
     const { client, close } = await open(${JSON.stringify(join(scratch, name))});
@@ -181,7 +180,7 @@ if (RELEASES[release].level >= 3) {
 if (releasesSince("0.12.0").includes(release)) {
   await withNodes(async ({ directory }) => {
     const source = join(directory, "collections");
-    const facts = await writeCollections(await librariesOf(pathToFileURL(cli)), source);
+    const facts = await writeCollections(await librariesOf(cli), source);
     const target = fixtureOf(release, "collections");
     rmSync(target, { recursive: true, force: true });
     cpSync(source, join(target, "data"), { recursive: true, filter: isKept });
@@ -192,7 +191,7 @@ if (releasesSince("0.12.0").includes(release)) {
 if (releasesSince("0.13.0").includes(release)) {
   await withNodes(async ({ directory }) => {
     const [source, target] = [join(directory, "data"), fixtureOf(release, "index-kinds")];
-    await writeArticles(await librariesOf(pathToFileURL(cli)), source);
+    await writeArticles(await librariesOf(cli), source);
     rmSync(target, { recursive: true, force: true });
     cpSync(source, target, { recursive: true, filter: isKept });
   });

@@ -2,7 +2,6 @@
 import { deepStrictEqual, equal, ok, rejects } from "node:assert/strict";
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { withNodes } from "../../../bench/cluster/nodes.ts";
 import { LAST_RELEASE, type Release, releasedCli } from "../../../bench/released.ts";
 import { expiringAt } from "../../../client/core/txn/internal-options.ts";
@@ -57,7 +56,7 @@ const withCopy = (release: Release, body: (copy: Copy) => Promise<void>): Promis
 
 /** A release cannot open a directory that this build has written, so it gets a copy of the keys. */
 async function useInRelease(client: TxnClient, cli: string, body: Use): Promise<void> {
-  const libraries = await librariesOf(pathToFileURL(cli));
+  const libraries = await librariesOf(cli);
   const old = await libraries.open(":memory:");
   try {
     await replaceKeys(old.client, client);
@@ -161,7 +160,7 @@ test("the last release maintains and drops the indexes after this build", () =>
   }));
 
 test("a collection refuses a client of another release, in both directions", async () => {
-  const both = [await librariesOf(pathToFileURL(lastCli())), { codecs, collection, open }];
+  const both = [await librariesOf(lastCli()), { codecs, collection, open }];
   for (const [i, libraries] of both.entries()) {
     const { client, close } = await libraries.open(":memory:");
     const { users } = collectionsOf(both[1 - i]!);
