@@ -30,7 +30,6 @@ interface Options extends SpikeOptions, BatchOptions {
   readonly directory: string;
 }
 
-/** The last release whose stores have no admission control. */
 const SYSTEMS = ["current", LAST_RELEASE, "etcd"];
 const MAX_FACTOR = 100;
 const PYTHON_GENERATOR = new URL("../../bench/overload/python/main.py", import.meta.url);

@@ -147,7 +147,8 @@ export interface ApplyResult {
 export interface TreePort {
   /**
    * Announces the tables of a snapshot that is being received. Until they are ingested or
-   * discarded, the tree divides its own tables at the region's borders (`lsm/excise.ts`).
+   * discarded, the tree divides its own tables at the region's borders
+   * (`lsm/compaction/excise.ts`).
    */
   expect(tables: readonly TableMeta[], region: Region): void;
   /**

@@ -1,8 +1,7 @@
 /**
  * Refuses Rutile's clients and commands before release 0.13.0, so that no other code must allow for
  * them. The refusal waits for a feature level. Until then a cluster can be rolled back, and nodes
- * of
- * 0.11.0 and 0.12.0 may run in it, whose calls have the same header as those clients.
+ * of 0.11.0 and 0.12.0 may run in it, whose calls have the same header as those clients.
  */
 import { allows, type FeatureLevel } from "../base/features.ts";
 import { PD_SERVICE } from "../protocol/services.ts";

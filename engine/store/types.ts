@@ -81,7 +81,7 @@ export type StoreEffect =
       readonly ticket: Ticket;
       readonly request: RawCoprocessorRequest;
     }
-  /** Resolve this lock as a client would (`client/locks/commit-finisher.ts`). It has no answer. */
+  /** Resolve this lock as `client/core/locks/commit-finisher.ts` does. There is no answer. */
   | { readonly type: "finish_commit"; readonly lock: LockInfo }
   /** Work is suspended: handle pending I/O, then input `resume`. */
   | { readonly type: "yield" };

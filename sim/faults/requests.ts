@@ -1,6 +1,6 @@
 /**
  * A fault at one request of a user's program, as schedules store it. The request triggers it,
- * whatever the time, and `frontends/simulation/calls/` carries it out.
+ * whatever the time, and `frontends/proptest/calls/` carries it out.
  */
 import type { StoredFaultEvent } from "../base/decisions/schedule.ts";
 import { seconds } from "../base/trace/trace.ts";

@@ -6,7 +6,7 @@
  *   safe point       a timestamp, or [timestamp, [[keyspace id, timestamp], …]]
  *   every other one  bytes of one table; the tables follow one another in the order of the head
  *
- * A table is the tuple of `storage/lsm/manifest/table-codec.ts`; its number means nothing here. The
+ * A table is the tuple of `storage/table-codec.ts`; its number means nothing here. The
  * head of a snapshot that lies in the log (`restore`) is the same, its tables being named by the
  * record.
  */

@@ -12,7 +12,7 @@
  * ```
  *
  * Hard states, entries and snapshots are tuples of `raft/codec.ts`, tables of
- * `lsm/manifest/table-codec.ts`.
+ * `storage/table-codec.ts`.
  */
 import { unreachable } from "../../base/assert.ts";
 import type { LogIndex, RegionId, Term } from "../../base/ids.ts";
