@@ -103,8 +103,13 @@ export const isTidbRange = ({ start, end }: KeyRange): boolean =>
   /^[mt]/.test(start) && end !== EMPTY_KEY && end <= prefixEnd(start[0] as Key);
 
 /** On API V2, only TiDB's transactional keys lie outside the keyspaces. */
-export function checkKeyspace({ apiVersion }: ClusterInfo, scope: Scope): void {
+export function checkKeyspace({ apiVersion, isTikv }: ClusterInfo, scope: Scope): void {
   const { keyspace, mode } = scope;
+  // TiKV does not tell PD its API version.
+  if (isTikv && keyspace !== undefined)
+    refuse(
+      "the cluster is TiKV, whose keyspaces this command does not support: copy their keys with a client",
+    );
   if (apiVersion === 1 && keyspace !== undefined) {
     refuse("API version mismatch: --keyspace needs API V2, but the cluster uses API V1");
   }

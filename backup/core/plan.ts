@@ -78,7 +78,7 @@ export async function planBackup(run: Run, request: BackupRequest): Promise<Back
   checkKeyspace(info, scope);
   if (data.isRaw && info.isTikv)
     refuse(
-      "the cluster is TiKV, whose raw scans omit expiry times: use ctl export --raw for keys that do not expire, or BR",
+      "the cluster is TiKV, whose raw scans omit expiry times: use BR, or ctl export --raw if storage.enable-ttl is off",
     );
   if (data.isRaw && !isUpgraded) refuse("a raw backup needs feature level 2: upgrade all nodes");
   const now = await data.now();

@@ -13,6 +13,7 @@ import { TIMEOUT_MS } from "../../../client/core/calls/backoff.ts";
 import { ClientError } from "../../../client/core/errors.ts";
 import { withKeyspaceName } from "../../../client/core/keyspaces/keyspace-errors.ts";
 import { RawClient, type RawOptions } from "../../../client/core/raw/raw-client.ts";
+import { tikvHasTtl } from "../../../client/core/raw/tikv-ttl.ts";
 import type { ReadOptions } from "../../../client/core/reads/snapshot.ts";
 import type { Cluster } from "../../../client/core/routing/cluster.ts";
 import { TxnClient } from "../../../client/core/txn/txn-client.ts";
@@ -125,7 +126,7 @@ export async function withClusterDataSet<T>(
   checkKeyspace(info, scope);
   const options = { timeoutMs: run.timeoutMs, signal: run.stop };
   const set = data.isRaw
-    ? raw(data, range, { ...options, columnFamily: cf })
+    ? (info.isTikv ? rawOfTikv : raw)(data, range, { ...options, columnFamily: cf })
     : transactional(data, range, options, info.hasExpiry);
   const otherKeys = async (): Promise<string | undefined> => {
     if (isEmptyRange(range)) return undefined;
@@ -220,6 +221,28 @@ function raw(data: ClusterData, range: KeyRange, options: RawOptions): DataSet {
       return entries.length;
     },
     remove: (pairs) => client.batchDelete(keysOf(pairs), options),
+  };
+}
+
+/** TiKV ignores the fields in which scans and batches carry each key's expiry. */
+function rawOfTikv(data: ClusterData, range: KeyRange, options: RawOptions): DataSet {
+  const set = raw(data, range, options);
+  return {
+    ...set,
+    async *scan(at) {
+      if (await tikvHasTtl(data.cluster, data.backoff(), range.start)) {
+        const text =
+          "the cluster is TiKV with storage.enable-ttl, whose raw scans omit expiry times: move the keys with br backup raw and br restore raw";
+        throw new CommandError(EXIT.refused, text);
+      }
+      yield* set.scan(at);
+    },
+    async probe(pair) {
+      if (pair.expiresAtMs === 0) return set.probe(pair);
+      const text =
+        "the target is TiKV, which would store this key without its expiry: move the keys with br backup raw and br restore raw";
+      throw new ClientError("refused", text);
+    },
   };
 }
 

@@ -24,6 +24,8 @@ export const isPermissionDenied: Test = (text) => text.startsWith(DENIED);
 export const isStarting: Test = (text) => text === "the store is starting";
 export const isStopping: Test = (text) => text === STOPPING;
 export const isApiMismatch: Test = (text) => text.includes(API_MISMATCH);
+/** TiKV's refusal of a transactional call under `storage.enable-ttl`. */
+export const isTikvWithTtl: Test = (text) => /ApiVersionNotMatched.*V1ttl/.test(text);
 export const isUnissuedTimestamp: Test = (text) => text.includes("invalid max_ts update");
 export const isInFlashback: Test = (text) => text.includes("in flashback progress");
 export const isBelowSafePoint: Test = (text) => text.startsWith("GC life time is shorter");

@@ -2,12 +2,16 @@
 import * as assert from "uvu/assert";
 import { takeBackup } from "../../../backup/core/backup.ts";
 import { followBackup } from "../../../backup/core/follow.ts";
-import type { Run } from "../../../backup/core/ports.ts";
+import { backoffOf, type Run } from "../../../backup/core/ports.ts";
 import { restoreBackup } from "../../../backup/core/restore.ts";
 import { newMark } from "../../../backup/node/save.ts";
+import { type DataSet, withClusterDataSet } from "../../../cli/ctl/export/data-set.ts";
+import { rawTtl } from "../../../cli/ctl/live/data.ts";
 import { GcHolds } from "../../../client/core/feed/gc-hold.ts";
 import { TxnClient } from "../../../client/core/txn/txn-client.ts";
-import { EMPTY_KEY, keyFromBytes } from "../../../engine/base/bytes.ts";
+import { EMPTY_KEY, Key, keyFromBytes } from "../../../engine/base/bytes.ts";
+import { EVERYWHERE } from "../../../engine/base/range.ts";
+import { KeyError } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { UNIMPLEMENTED } from "../../../engine/protocol/status.ts";
 import { suite } from "../../harness.ts";
 import { messageOf } from "../../rig/backup/fixtures.ts";
@@ -17,6 +21,8 @@ const test = suite("backup: from TiKV");
 
 const [source, target] = [new Site({}), new Site({})];
 const COMMIT = "a".repeat(40);
+const RAW_ONLY =
+  "Error(ApiVersionNotMatched { cmd: batch_get, storage_api_version: V1ttl, req_api_version: V1 })";
 
 /** Changes the answers of PD, and records the service safe points that are set. */
 class OlderPd {
@@ -24,6 +30,8 @@ class OlderPd {
   leastServicePoint = 0n;
   /** PD's answer for the GC safe point. Like TiKV's, the stores serve reads below it. */
   collectedTo = 0n;
+  /** The stores have `storage.enable-ttl`. */
+  hasTtl = false;
 
   run<T>(work: (run: Run) => Promise<T>): Promise<T> {
     return source.run((run) => {
@@ -43,6 +51,14 @@ class OlderPd {
           change({ stores: response.stores.map((store) => ({ ...store, gitHash: COMMIT })) });
         if (method === "GetGCSafePoint") change({ safePoint: this.collectedTo });
         if (method === "UpdateServiceGCSafePoint") change({ minSafePoint: this.leastServicePoint });
+        return answer;
+      };
+      const send = transport.tikv.bind(transport);
+      transport.tikv = async (address, call, options) => {
+        assert.ok(this.hasTtl || call.method !== "RawGetKeyTTL", "this call ends a TiKV process");
+        const answer = await send(address, call, options);
+        if (this.hasTtl && answer.ok && call.method === "KvBatchGet")
+          Object.assign(answer.reply.response, { error: KeyError.make({ abort: RAW_ONLY }) });
         return answer;
       };
       return work(run);
@@ -113,6 +129,40 @@ test("what cannot work with TiKV names it, and the way that works", async () => 
   const chain = await source.backup("own", {});
   const request = { chain, addPrefix: EMPTY_KEY, resume: false, verify: false };
   assert.match(await refusal((run) => restoreBackup(run, request)), /is TiKV.*ctl import/);
+});
+
+test("a raw export or import is refused if TiKV would drop expiry times", async () => {
+  const pd = new OlderPd();
+  const withRaw = <T>(work: (data: DataSet) => Promise<T>): Promise<T> =>
+    pd.run((run) => withClusterDataSet(run, { raw: true }, EVERYWHERE, work));
+  const exported = async (data: DataSet): Promise<string[]> =>
+    (await Array.fromAsync(data.scan(await data.now()))).flat().map(({ key }) => key);
+  const pair = { key: Key("session"), value: Uint8Array.of(1), expiresAtMs: 0, line: 1 };
+  await withRaw((data) => data.probe(pair).then(() => data.write([pair], true)));
+  assert.equal(await withRaw(exported), ["session"]);
+  pd.hasTtl = true;
+  assert.match(await messageOf(withRaw(exported)), /TiKV with storage.enable-ttl.*br backup raw/);
+  const expiring = withRaw((data) => data.probe({ ...pair, expiresAtMs: 2 ** 42 }));
+  assert.match(await messageOf(expiring), /is TiKV.*without its expiry/);
+});
+
+test("ctl ttl sends no RawGetKeyTTL to a TiKV without storage.enable-ttl", async () => {
+  const ask = async (run: Run): Promise<unknown[]> => {
+    const cluster = run.connect("raw", undefined);
+    const { timeoutMs } = run;
+    const session = { cluster, options: { timeoutMs }, backoff: () => backoffOf(run, cluster) };
+    const ttls = ["session", "absent"].map((key) => rawTtl(session, Buffer.from(key)));
+    return [...(await Promise.all(ttls)), cluster.stores.areRutile];
+  };
+  assert.equal(await new OlderPd().run(ask), [0, undefined, false]);
+  assert.equal(await source.run(ask), [0, undefined, true]);
+});
+
+test("a keyspace of TiKV is refused without a claim about its API version", async () => {
+  const opened = new OlderPd().run((run) =>
+    withClusterDataSet(run, { keyspace: "a" }, EVERYWHERE, () => Promise.resolve()),
+  );
+  assert.match(await messageOf(opened), /is TiKV, whose keyspaces/);
 });
 
 test.run();
