@@ -1,4 +1,4 @@
-/** The budgets of I/O, messages and requests (docs/design/039-cost.md). */
+/** The budgets of I/O, messages and requests (docs/design/simulator.md#cost). */
 import { watchFailures } from "../sim/checkers/failures.ts";
 import { watchIoCounts } from "../sim/checkers/io-counts.ts";
 import { watchReadWork } from "../sim/checkers/read-work.ts";

@@ -9,7 +9,7 @@ export const EARLY_RUNS = 3;
 
 /**
  * A bug counts only for the scenario of its kept schedule, so the yield understates a scenario that
- * is younger than most schedules. Design note 043 has the measurements for `rare-states`. In the
+ * is younger than most schedules, such as `rare-states`. In the
  * short runs of `swarm`, new mechanisms meet all faults. Only `scheduler` has the rules and losses
  * that most branches of the repairs need, and each of its seeds has few of them.
  */

@@ -1,7 +1,7 @@
 /**
  * Decides which data a backup covers. One set of files has one scope: a kind of keys, a keyspace
  * and a column family. A backup spans whichever of these its request leaves open, and has a part
- * for each further scope (docs/design/033-backups.md).
+ * for each further scope (docs/design/backups.md#backups).
  */
 import { Key, prefixEnd } from "../../engine/base/bytes.ts";
 import { DEFAULT_KEYSPACE } from "../../engine/base/keyspace.ts";

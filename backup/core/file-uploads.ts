@@ -1,6 +1,6 @@
 /**
  * Restores ranges from whole data files, which the stores turn into tables
- * (docs/design/026-ingestion.md). A store reads a file itself if it can. Otherwise the file
+ * (docs/design/regions.md#ingestion). A store reads a file itself if it can. Otherwise the file
  * passes through the command, which does not decode it. So does one that the command has built.
  */
 import { EMPTY_KEY, hex, type Key } from "../../engine/base/bytes.ts";

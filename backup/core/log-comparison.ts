@@ -1,6 +1,6 @@
 /**
  * Compares the end of a backup's log with the cluster, where no mark proves that both are from
- * one history (docs/design/033-backups.md).
+ * one history (docs/design/backups.md#backups).
  */
 import { EMPTY_KEY, keyAfter } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";

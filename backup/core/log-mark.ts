@@ -1,5 +1,5 @@
 /**
- * The mark of a backup's log (docs/design/033-backups.md). It lies in the log's first region, and
+ * The mark of a backup's log (docs/design/backups.md#backups). It lies in the log's first region, and
  * is advanced before each segment is written. An older copy of the data has it at an earlier time.
  */
 import { type Key, keyAfter } from "../../engine/base/bytes.ts";

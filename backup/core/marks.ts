@@ -1,6 +1,6 @@
 /**
  * Leaves a backup's mark in its regions, as the proof that a later incremental backup needs
- * (docs/design/033-backups.md). Where a mark is missing, that backup compares with this one.
+ * (docs/design/backups.md#backups). Where a mark is missing, that backup compares with this one.
  */
 import type { Key } from "../../engine/base/bytes.ts";
 import { type KeyRange, within } from "../../engine/base/range.ts";

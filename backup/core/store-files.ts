@@ -1,5 +1,5 @@
 /**
- * Has the stores make a backup's data files (docs/design/033-backups.md). A store writes a file
+ * Has the stores make a backup's data files (docs/design/backups.md#backups). A store writes a file
  * itself if it can. Otherwise the file is its reply, and is stored without being decoded.
  */
 import { EMPTY_KEY, hex, type Key, keyAfter, keyFromBytes } from "../../engine/base/bytes.ts";

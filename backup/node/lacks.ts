@@ -1,5 +1,5 @@
 /**
- * The data that a backup lacks although no flag has left it out (docs/design/033-backups.md). A log
+ * The data that a backup lacks although no flag has left it out (docs/design/backups.md#backups). A log
  * cannot hold raw keys, other keyspaces or etcd keys, and chains of releases before 0.14.0 hold one
  * kind of keys. A command fails if it was asked for such data, unless the user accepts the lack.
  */

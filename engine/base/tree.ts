@@ -3,7 +3,7 @@
  *
  * A `Tree` is a value: keeping a reference is taking a snapshot, and costs nothing. Single changes
  * return a new tree that shares all untouched nodes with the old one; a run of changes goes through
- * `edit`, which copies a node at most once. See docs/design/001-base-and-tree.md.
+ * `edit`, which copies a node at most once. See docs/design/architecture.md#the-persistent-btree.
  */
 import { EMPTY_KEY } from "./bytes.ts";
 import type { Key } from "./bytes.ts";

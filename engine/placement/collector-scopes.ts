@@ -1,4 +1,4 @@
-/** Which rounds the built-in collector runs (docs/design/010-transactions.md). */
+/** Which rounds the built-in collector runs (docs/design/transactions.md). */
 import { physicalOf, Timestamp, ZERO_TIMESTAMP } from "../base/timestamp.ts";
 import type { GcScope } from "../protocol/collector.ts";
 import { isLeader } from "../raft/query.ts";

@@ -1,6 +1,6 @@
 /**
  * The length of a follower's promise not to vote, so that nodes may have different election
- * timeouts (docs/design/003-raft.md).
+ * timeouts (docs/design/raft.md).
  *
  * 1. A response states the length of its promise, or promises `DEFAULT_PROMISE_MS`. The leader
  *    counts on `LEASE_PERCENT` of that at most.

@@ -1,6 +1,6 @@
 /**
  * Tells the entries of transactions from raw ones. With API version 1 and no TTL, both kinds share
- * the column families (docs/design/047-raw-and-transactional.md).
+ * the column families (docs/design/transactions.md#raw-keys-beside-transactional-ones).
  *
  * In `lock` and `write`, an entry is transactional if it has the key and the value of a record. In
  * `default` any value is possible, and raw keys may look like versions by chance. So an entry there

@@ -1,6 +1,6 @@
 /**
  * A region's record of the raw writes that it has applied, so that a repeated one has no second
- * effect (docs/design/008-regions-and-stores.md). It is replicated state: only entries change it.
+ * effect (docs/design/regions.md). It is replicated state: only entries change it.
  *
  *   record   [forgotten, period, [[slot, time], …]]
  */

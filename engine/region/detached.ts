@@ -1,6 +1,6 @@
 /**
  * A detached replica has left its Raft group for good. It serves nothing, and keeps its data until
- * unsafe recovery gives it to a new region or destroys it (docs/design/028-recovery.md).
+ * unsafe recovery gives it to a new region or destroys it (docs/design/placement.md#disaster-recovery).
  */
 import type { Term } from "../base/ids.ts";
 import type { RaftInput } from "../raft/types.ts";

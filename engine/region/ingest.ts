@@ -1,5 +1,5 @@
 /**
- * Finds and applies ingest entries (docs/design/026-ingestion.md). A replica has the tables of each
+ * Finds and applies ingest entries (docs/design/regions.md#ingestion). A replica has the tables of each
  * such entry in its log, unless it has appended the entry below feature level 9.
  */
 import { nextIndex, type RegionId } from "../base/ids.ts";

@@ -1,5 +1,5 @@
 /**
- * Applies the entries of a merge (docs/design/018-region-merge.md). The source's log decides:
+ * Applies the entries of a merge (docs/design/regions.md#merges). The source's log decides:
  * whichever of `seal` and `rollback` comes first makes the other void. Data does not move.
  */
 import { assert, unreachable } from "../base/assert.ts";

@@ -1,5 +1,5 @@
 /**
- * Leader leases that rest on the keepalives between two stores (docs/design/020-leases.md).
+ * Leader leases that rest on the keepalives between two stores (docs/design/raft.md#hibernation).
  *
  * 1. A hibernating follower counts each request of its leader's store as a heartbeat. It wakes, and
  *    records that promise in Raft, before it handles anything that could make it vote.

@@ -1,5 +1,5 @@
 /**
- * The only way in which a step reads tables and files (docs/design/032-disk-reads.md). A step must
+ * The only way in which a step reads tables and files (docs/design/storage.md#reads-that-do-not-block). A step must
  * not wait for the disk, so a read that misses the cache is abandoned, and runs again once its
  * block has arrived. `Turn.tables` and `Turn.data` lack the methods that read, so that no code can
  * bypass this.

@@ -1,4 +1,4 @@
-/** Wakes hibernating and queued replicas (docs/design/020-leases.md). */
+/** Wakes hibernating and queued replicas (docs/design/raft.md#hibernation). */
 import type { PeerId } from "../base/ids.ts";
 import * as idMap from "../base/id-map.ts";
 import { isUpToDate } from "../raft/election.ts";

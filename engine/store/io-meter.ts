@@ -1,5 +1,5 @@
 /**
- * Finds the cause of each effect of a store (docs/design/039-cost.md). A driver has one meter for
+ * Finds the cause of each effect of a store (docs/design/simulator.md#cost). A driver has one meter for
  * each process. It counts jobs and the messages between stores itself, because only it sees their
  * slices and their encoded sizes.
  */

@@ -1,6 +1,6 @@
 /**
  * Checks the messages of a change feed stream as its client receives them, by the rules in
- * docs/design/035-change-feed.md. It shares no code with the client library's consumer.
+ * docs/design/backups.md#the-change-feed. It shares no code with the client library's consumer.
  */
 import { escaped, inRange, type Key } from "../../engine/base/bytes.ts";
 import type { FeedChange } from "../../client/core/feed/consumer.ts";

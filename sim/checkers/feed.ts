@@ -1,7 +1,7 @@
 /**
  * Subscriptions, watches and log backups deliver exactly what the version archive holds, and no
  * watch passes an ingestion or a range deletion. The numbers are those of the rules in
- * docs/design/035-change-feed.md.
+ * docs/design/backups.md#the-change-feed.
  */
 import { escaped, inRange, type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";

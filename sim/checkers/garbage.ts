@@ -1,6 +1,6 @@
 /**
  * Data without what is garbage at a safe point. Each store collects by itself, so replicas are
- * equal in what remains, and only in that (docs/design/010-transactions.md, "Garbage").
+ * equal in what remains, and only in that (docs/design/transactions.md, "Garbage").
  */
 import { EMPTY_KEY, type Key } from "../../engine/base/bytes.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";

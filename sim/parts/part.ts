@@ -1,6 +1,6 @@
 /**
- * A part runs one component of the engine alone, without servers, clients or network (design note
- * 019). Each step is an operation of the schedule, so a failing run shrinks to the steps that it
+ * A part runs one component of the engine alone, without servers, clients or network
+ * (docs/design/simulator.md#parts). Each step is an operation of the schedule, so a failing run shrinks to the steps that it
  * needs.
  */
 import { AssertionError } from "../../engine/base/assert.ts";

@@ -1,6 +1,6 @@
 /**
  * Writes ascending pairs into a new database as a restore would: in uploads of data files, which
- * the store turns into tables (docs/design/026-ingestion.md).
+ * the store turns into tables (docs/design/regions.md#ingestion).
  */
 import { EMPTY_KEY, type Key, keyAfter } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";

@@ -1,7 +1,7 @@
 /**
  * TiDB's schema lease. A client may rely on a definition that it has read for commits up to a later
  * timestamp, and whoever changes the definition waits until the oracle has passed that timestamp.
- * This file has the leases of one connection. See docs/design/045-collections.md.
+ * This file has the leases of one connection. See docs/design/collections.md.
  */
 import { inRange, type Key } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";

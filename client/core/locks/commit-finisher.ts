@@ -1,6 +1,6 @@
 /**
  * Finishes asynchronous commits whose locks have expired, on behalf of a store
- * (docs/design/048-client-protections.md).
+ * (docs/design/transactions.md#protecting-tikvs-clients).
  *
  * The outcome of such a commit depends on keys in several regions, so the store acts as a client.
  * It uses the same requests as any reader, and so it may run beside readers and other stores.

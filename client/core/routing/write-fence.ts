@@ -2,7 +2,7 @@
  * Fences the raw writes of one client. Once a write is acknowledged, no attempt that the client had
  * given up before can take effect on its keys, and a repeated write takes effect only once. The
  * store's side is `store/scheduler/fences.ts` and `region/applied-writes.ts`, and the argument is
- * in docs/design/008-regions-and-stores.md.
+ * in docs/design/regions.md.
  */
 import {
   type Error as RegionError,

@@ -2,7 +2,7 @@
  * Notices a client that runs its own garbage collection, such as JuiceFS. Such a client relies on
  * snapshots as old as its own life time, so the built-in collector moves no safe point of its scope
  * until the client has been silent for several of those life times
- * (docs/design/010-transactions.md).
+ * (docs/design/transactions.md).
  */
 import { physicalOf, Timestamp } from "../../base/timestamp.ts";
 import { BUILT_IN_COLLECTOR } from "../../protocol/collector.ts";

@@ -4,7 +4,7 @@
  *
  * The time is the members' wall clock plus `offsetMs`. The offset keeps it running when the clock
  * is behind earlier grants, and keeps it from jumping when a slow clock is outvoted
- * (`docs/design/006-placement-driver.md`).
+ * (`docs/design/placement.md`).
  */
 import type { Now } from "../../base/time.ts";
 

@@ -1,6 +1,6 @@
 /**
  * A store's admission control: starts, queues or refuses the requests of all its connections
- * (docs/design/030-overload.md). Flows share the budget of each turn by weighted fair queueing.
+ * (docs/design/requests.md). Flows share the budget of each turn by weighted fair queueing.
  */
 import { assert } from "../../base/assert.ts";
 import { Heap } from "../../base/heap.ts";

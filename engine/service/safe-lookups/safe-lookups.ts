@@ -4,8 +4,8 @@
  * The problem. The clients for Rust and Python drop the keys of a write, and report success, if a
  * lookup fails ten times or their reconnection to PD five times. Python also drops them if it
  * cannot get a store's address or make its first connection to it. They repeat a lookup without a
- * pause, and reconnect at most once a second. But they do report a failed call to a store. The
- * design note on the placement driver lists all causes.
+ * pause, and reconnect at most once a second. But they do report a failed call to a store.
+ * docs/design/placement.md#lookups-of-rust-and-python lists all causes.
  *
  * The invariants:
  *

@@ -1,7 +1,7 @@
 /**
  * Gives the last region an end, for the clients whose scans go wrong in a region without one. They
- * learn a region's end only from PD, so the border must be real. The region above it is an ordinary
- * empty one: PD may merge it away, and the next such scan then splits it off again.
+ * learn a region's end only from PD, so the border must be real. The region above it is empty, and
+ * PD does not merge it away.
  */
 import type { Key } from "../../base/bytes.ts";
 import { encodeMemcomparable } from "../../base/memcomparable.ts";

@@ -1,6 +1,6 @@
 /**
  * Plans the extraction of a region for a snapshot. Its older runs are sent table by table, and only
- * the newest ones are merged (docs/design/038-bulk-data.md).
+ * the newest ones are merged (docs/design/regions.md#bulk-data).
  */
 import type { KeyRange } from "../../base/range.ts";
 import { COLUMN_FAMILIES, type ColumnFamily } from "../types.ts";

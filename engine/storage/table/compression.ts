@@ -1,6 +1,6 @@
 /**
  * Every decision about the compression of tables: which levels have it, which blocks are tried, and
- * which tables are rewritten for it (docs/design/038-bulk-data.md).
+ * which tables are rewritten for it (docs/design/regions.md#bulk-data).
  */
 import type { TableMeta, TableOptions } from "./types.ts";
 

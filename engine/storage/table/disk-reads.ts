@@ -1,5 +1,5 @@
 /**
- * Reads that do not block the step (docs/design/032-disk-reads.md). A reader runs as an *attempt*.
+ * Reads that do not block the step (docs/design/storage.md#reads-that-do-not-block). A reader runs as an *attempt*.
  * While the disk is slow, a read inside an attempt issues an asynchronous read and fails as
  * `pending`. The attempt goes on, to request whatever else it lacks, but its result is discarded.
  * Its *waiter* holds all requested bytes until an attempt succeeds, so it makes progress with a

@@ -1,5 +1,5 @@
 /**
- * The `build` job for an upload of a backup's data files (docs/design/026-ingestion.md). Their
+ * The `build` job for an upload of a backup's data files (docs/design/regions.md#ingestion). Their
  * entries become committed versions or raw pairs in one pass, without a string for each.
  */
 import { writeSafeU64 } from "../../base/big-endian.ts";

@@ -1,4 +1,4 @@
-/** The state of the change feed (docs/design/035-change-feed.md). None of it is durable. */
+/** The state of the change feed (docs/design/backups.md#the-change-feed). None of it is durable. */
 import type { Key } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { IdMap } from "../../base/id-map.ts";

@@ -2,7 +2,7 @@
  * Confirms the leadership of all subscribed regions without visiting the unchanged ones. A leader
  * leaves the worklist `unconfirmed` if it has applied its log and a quorum supports it, and returns
  * with any change of its replica. Until then it has a lease while the support of those stores is
- * current, which is one comparison for each store (docs/design/035-change-feed.md).
+ * current, which is one comparison for each store (docs/design/backups.md#the-change-feed).
  */
 import * as idMap from "../../base/id-map.ts";
 import type { RegionId } from "../../base/ids.ts";

@@ -1,6 +1,6 @@
 /**
  * Write flow control. `throttle.ts` computes the rate; this module queues and rejects writes
- * (docs/design/009-lsm.md).
+ * (docs/design/storage.md#the-lsm-tree).
  */
 import { unreachable, assert } from "../../base/assert.ts";
 import { isPutOp } from "../../mvcc/expiry.ts";

@@ -1,4 +1,4 @@
-/** The state of MVCC garbage collection on a store (docs/design/010-transactions.md). */
+/** The state of MVCC garbage collection on a store (docs/design/transactions.md). */
 import type { Key } from "../../base/bytes.ts";
 import type { LogIndex, RegionId } from "../../base/ids.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
@@ -99,7 +99,7 @@ export interface RegionScan {
   readonly expiresAtMs: number;
 }
 
-/** A copy with the same hidden class as all others (`docs/design/001-base-and-tree.md`). */
+/** A copy with the same hidden class as all others (`docs/design/architecture.md#the-persistent-btree`). */
 export const shaped = (gc: GcState): GcState => ({
   safePoint: gc.safePoint,
   keyspaces: gc.keyspaces,

@@ -1,5 +1,5 @@
 /**
- * The state of the ImportSST service (docs/design/026-ingestion.md). Only staged tables are
+ * The state of the ImportSST service (docs/design/regions.md#ingestion). Only staged tables are
  * durable.
  */
 import type { Key } from "../../base/bytes.ts";

@@ -1,5 +1,5 @@
 /**
- * The leader's side of an ingestion of tables (docs/design/026-ingestion.md):
+ * The leader's side of an ingestion of tables (docs/design/regions.md#ingestion):
  *
  *   admitting   an empty batch passes the checks of a write
  *   building    a job turns the staging file into tables

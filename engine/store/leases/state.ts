@@ -1,4 +1,4 @@
-/** The state of leases between stores (docs/design/020-leases.md). Times are monotonic. */
+/** The state of leases between stores (docs/design/raft.md#hibernation). Times are monotonic. */
 import type { RegionId, StoreId, Ticket } from "../../base/ids.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import * as idMap from "../../base/id-map.ts";

@@ -1,5 +1,5 @@
 /**
- * Bounds the elections and wake-ups that a store has in progress (docs/design/030-overload.md).
+ * Bounds the elections and wake-ups that a store has in progress (docs/design/requests.md).
  * Each takes a slot until its region hibernates again. Replicas without a slot wait in a queue and
  * are not ticked. A store with no more replicas than slots needs neither.
  */

@@ -1,7 +1,7 @@
 /**
  * Splits by load. As in TiKV, a region whose reads exceed a threshold is halved. A saturated store
  * also splits the regions that PD could spread, whatever their work, if that gains more than it
- * costs (docs/design/022-scheduling.md).
+ * costs (docs/design/placement.md#scheduling).
  */
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import type { RegionId } from "../../base/ids.ts";

@@ -1,5 +1,5 @@
 /**
- * A `KvScan` that asks for a backup's data file (docs/design/033-backups.md). It has passed the
+ * A `KvScan` that asks for a backup's data file (docs/design/backups.md#backups). It has passed the
  * checks of every snapshot read, and takes its turns in the read pool.
  */
 import { EMPTY_KEY, inRange, type Key, keyAfter, keyToBytes } from "../../base/bytes.ts";

@@ -1,4 +1,4 @@
-/** A `RawScan` that asks for a backup's data file (docs/design/033-backups.md). */
+/** A `RawScan` that asks for a backup's data file (docs/design/backups.md#backups). */
 import { EMPTY_KEY, keyAfter, keyFromRange, keyToBytes } from "../../base/bytes.ts";
 import { within } from "../../base/range.ts";
 import {

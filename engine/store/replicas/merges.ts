@@ -1,5 +1,5 @@
 /**
- * Drives merges from PD's order to their end (docs/design/018-region-merge.md). Source and target
+ * Drives merges from PD's order to their end (docs/design/regions.md#merges). Source and target
  * are on the same stores, so each leader reads the other region's phase from its local replica.
  * Every step is repeated until it is applied, and any leader can continue.
  */

@@ -1,6 +1,6 @@
 /**
  * One resolved ts for all unchanged regions that a store leads, so that a round visits only the
- * others (docs/design/020-leases.md).
+ * others (docs/design/raft.md#hibernation).
  *
  * 1. A region is added if it has no lock, has applied its log, and a quorum supports it.
  * 2. Before the timestamp advances, a region is removed if its log or its support has changed, or

@@ -1,5 +1,5 @@
 /**
- * Refuses the raw writes that their client has given up (docs/design/008-regions-and-stores.md).
+ * Refuses the raw writes that their client has given up (docs/design/regions.md).
  * The state is in memory only: a write names its leader's term, and no term outlasts a process.
  */
 import { assert } from "../../base/assert.ts";

@@ -1,6 +1,6 @@
 /**
  * The writes that wait for a timestamp from the oracle, so that no commit timestamp depends on one
- * that the oracle has not issued (docs/design/010-transactions.md).
+ * that the oracle has not issued (docs/design/transactions.md).
  */
 import type { Key } from "../../base/bytes.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";

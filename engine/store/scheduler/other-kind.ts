@@ -1,6 +1,6 @@
 /**
  * Keeps raw writes off transactional data, and the range deletions of transactions off raw data
- * (docs/design/047-raw-and-transactional.md).
+ * (docs/design/transactions.md#raw-keys-beside-transactional-ones).
  *
  * The leader checks a write in the step that proposes it, against its data and against the entries
  * that it has not applied yet. Whatever it proposes later is applied later, and so is safe.

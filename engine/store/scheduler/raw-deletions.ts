@@ -1,6 +1,6 @@
 /**
  * Deletes the raw keys of a range that also holds transactional entries
- * (docs/design/047-raw-and-transactional.md).
+ * (docs/design/transactions.md#raw-keys-beside-transactional-ones).
  *
  * A range tombstone would remove both kinds. So the leader scans the range in slices, and proposes
  * a delete for each raw key. The last slice is the caller's own write, whose outcome answers it.

@@ -1,6 +1,6 @@
 /**
  * The scheduler of transactional writes: latch, evaluate on up-to-date data, replicate, and answer
- * after apply (docs/design/010-transactions.md).
+ * after apply (docs/design/transactions.md).
  */
 import { assert, unreachable } from "../../base/assert.ts";
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";

@@ -1,7 +1,7 @@
 /**
  * The first seconds after a start. No progress of GC or of sampling is durable, and the process may
  * end before any timer is due. So a store with much data works at once, from random positions, and
- * its periods grow with its uptime (docs/design/017-space.md).
+ * its periods grow with its uptime (docs/design/storage.md#disk-space).
  */
 import { below, seeded } from "../../base/prng.ts";
 import type { Version } from "../../storage/lsm/types.ts";

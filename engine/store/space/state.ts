@@ -1,4 +1,4 @@
-/** The state of space reclamation (docs/design/017-space.md). None of it is durable. */
+/** The state of space reclamation (docs/design/storage.md#disk-space). None of it is durable. */
 import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import * as tree from "../../base/tree.ts";
 import type { Version } from "../../storage/lsm/types.ts";

@@ -1,7 +1,7 @@
 /**
  * Finds the newest commit of a store that has just been opened, without reading a table: in the
  * manifest's summaries, the memtables, and the log entries that are not applied yet. The store
- * serves only once the oracle is above it (docs/design/028-recovery.md).
+ * serves only once the oracle is above it (docs/design/placement.md#disaster-recovery).
  *
  * A client can have made up a timestamp, which must neither move the oracle nor stop the store. So
  * a commit counts only if the log shows that the oracle had come close to it.

@@ -1,5 +1,5 @@
 /**
- * The laws of collections (docs/design/045-collections.md), judged at the end of a run.
+ * The laws of collections (docs/design/collections.md), judged at the end of a run.
  *
  * 1. A ready index has exactly the entries of the live records, each with its record's expiry.
  * 2. A unique index that is ready has at most one record for a value.

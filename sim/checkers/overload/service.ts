@@ -1,4 +1,4 @@
-/** What a cluster without faults must serve below and above its capacity (design note 030). */
+/** What a cluster without faults must serve below and above its capacity (docs/design/requests.md). */
 import type { ClientError } from "../../../client/core/errors.ts";
 import { placedReplicas } from "../../cluster/replicas.ts";
 import { serverOf } from "../../cluster/service/server.ts";

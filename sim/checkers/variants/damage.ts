@@ -1,4 +1,4 @@
-/** The verification of tables and its repairs, on copies of a store (design note 008). */
+/** The verification of tables and its repairs, on copies of a store (docs/design/regions.md). */
 import { type PeerId, Ticket } from "../../../engine/base/ids.ts";
 import { Context } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { TIKV_SERVICE } from "../../../engine/protocol/services.ts";

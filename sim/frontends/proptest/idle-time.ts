@@ -1,6 +1,6 @@
 /**
  * While all processes sleep, the servers' machines are suspended: their monotonic clocks stop, and
- * their wall clocks go on (docs/design/005-simulator.md#idle-time).
+ * their wall clocks go on (docs/design/simulator.md#idle-time).
  */
 import { missing, noteProgress } from "../../checkers/convergence.ts";
 import { suspend } from "../../clock/clock.ts";

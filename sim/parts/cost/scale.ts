@@ -10,7 +10,7 @@ import { type DiskModel, HEALTHY_DISK } from "../../disk/model.ts";
 
 export const SCALE = 256;
 
-/** As the design notes give it. Budgets do not follow a change of the engine's defaults. */
+/** As `docs/design/` gives it. Budgets do not follow a change of the engine's defaults. */
 export const BLOCK_BYTES: number = 4 << 10;
 /** A backup's file is one request, and must not be smaller than the longest read-ahead. */
 const MIN_FILE_BYTES = 256 << 10;

@@ -1,4 +1,4 @@
-/** Evaluates a call that is written as text, in the notation of design note 024. */
+/** Evaluates a call that is written as text, in the notation of docs/design/coprocessor.md#testing. */
 import { compileExpression } from "../../../engine/coprocessor/compile/expressions.ts";
 import { evalContext, EvalFlag, SqlMode } from "../../../engine/coprocessor/evaluation/context.ts";
 import { bytesOf } from "../../../engine/coprocessor/text/utf8.ts";

@@ -1,4 +1,4 @@
-/** The coprocessor's scalar functions, without a store (design note 024). */
+/** The coprocessor's scalar functions, without a store (docs/design/coprocessor.md). */
 import { between, chance, pick, type Random } from "../../base/random.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import type { World } from "../../kernel/world.ts";

@@ -1,5 +1,5 @@
 /**
- * Uploads six pairs to a region in two chunks (design note 026). A malformed upload must be refused
+ * Uploads six pairs to a region in two chunks (docs/design/regions.md#ingestion). A malformed upload must be refused
  * and leave nothing. An undisturbed one must succeed. One with faults may fail, but if it is
  * acknowledged, every replica must have all pairs.
  */

@@ -1,4 +1,4 @@
-/** PD's scheduler, with hundreds of regions on models of stores (design note 019). */
+/** PD's scheduler, with hundreds of regions on models of stores (docs/design/simulator.md#parts). */
 import { loadOf } from "../../../engine/placement/catalog/registry.ts";
 import { isServing, type PlacementConfig } from "../../../engine/placement/index.ts";
 import { seededDraws, seededLater } from "../../base/decisions/decisions.ts";

@@ -1,5 +1,5 @@
 /**
- * The part `rare-states` (design note 043). A seed starts a few stores once, and makes several
+ * The part `rare-states` (docs/design/simulator.md#rare-states). A seed starts a few stores once, and makes several
  * short runs on them. Each run combines generated states, takes some steps in any order, and ends
  * its faults. The next one begins with whatever it has left.
  */

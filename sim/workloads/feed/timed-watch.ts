@@ -1,5 +1,5 @@
 /**
- * Rule 9 of docs/design/035-change-feed.md: without faults, an event does not wait for a periodic
+ * Rule 9 of docs/design/backups.md#the-change-feed: without faults, an event does not wait for a periodic
  * round. A client watches eight regions, commits to them in all modes, and times each event.
  */
 import { Key, prefixEnd } from "../../../engine/base/bytes.ts";

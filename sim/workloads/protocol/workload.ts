@@ -1,6 +1,6 @@
 /**
  * The protocol-level workloads: one client that runs round after round
- * (docs/design/029-protocol-workloads.md).
+ * (docs/design/simulator.md#protocol-workloads).
  */
 import { violated } from "../../checkers/verdict.ts";
 import { pickNamed } from "../../base/decisions/choices.ts";

@@ -1,4 +1,4 @@
-/** The laws of admission control (docs/design/030-overload.md), before a model of a store. */
+/** The laws of admission control (docs/design/requests.md), before a model of a store. */
 import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { CommandPri, type PrewriteRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";

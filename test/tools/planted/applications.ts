@@ -130,7 +130,7 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
     "hold.position < oldest.position",
     "hold.position > oldest.position",
   ),
-  bugsOf("design note 033", "log-backups")(
+  bugsOf("docs/design/backups.md#backups", "log-backups")(
     "N23",
     "a log backup moves its GC barrier before the changes are stored",
     "backup/core/follow",
@@ -165,21 +165,21 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
     'if (method !== "KvResolveLock" && method !== "KVPessimisticRollback")',
     'if (method !== "KvResolveLock")',
   ),
-  bugsOf("design note 020", "transitions")(
+  bugsOf("docs/design/raft.md#hibernation", "transitions")(
     "N34",
     "a store forgets too long a list of withdrawals, and keeps its epoch of support",
     "engine/store/leases/support-exchange",
     "[epoch, withdrawn] = [number, idMap.empty()];",
     "withdrawn = idMap.empty();",
   ),
-  bugsOf("design note 035", "swarm-keyspaces")(
+  bugsOf("docs/design/backups.md#the-change-feed", "swarm-keyspaces")(
     "N35",
     "a watch reads its snapshot although the cluster has no change feed",
     "client/core/feed/watch",
     "await awaitChangeFeed(cluster, followed, newBackoff());",
     "await Promise.resolve(awaitChangeFeed);",
   ),
-  bugsOf("design note 035", "swarm-keyspaces")(
+  bugsOf("docs/design/backups.md#the-change-feed", "swarm-keyspaces")(
     "N36",
     "a watch sets its GC barrier outside its keyspace",
     "client/core/pd/barriers",

@@ -5,7 +5,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
   {
     id: "B01",
     name: "a backup reads past locks, and misses the secondary keys of committed transactions",
-    source: "design note 010",
+    source: "docs/design/transactions.md",
     tier: 1,
     edits: [
       {
@@ -88,7 +88,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
   {
     id: "B11",
     name: "a restore leaves out the first files of a large commit",
-    source: "design note 033",
+    source: "docs/design/backups.md#backups",
     tier: 1,
     edits: [
       {
@@ -102,7 +102,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
   {
     id: "B12",
     name: "a restore in place keeps the keys that were added after the backup",
-    source: "design note 033",
+    source: "docs/design/backups.md#backups",
     tier: 1,
     edits: [
       {
@@ -116,7 +116,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
   {
     id: "B20",
     name: "an incremental backup lists changes although GC has removed a delete",
-    source: "design note 033",
+    source: "docs/design/backups.md#backups",
     tier: 2,
     edits: [
       {
@@ -130,7 +130,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
   {
     id: "B21",
     name: "an incremental backup lists changes across a range deletion",
-    source: "design note 033",
+    source: "docs/design/backups.md#backups",
     tier: 2,
     edits: [
       {
@@ -144,7 +144,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
   {
     id: "B22",
     name: "a resumed backup keeps the overlapping files of lost replies",
-    source: "design note 033",
+    source: "docs/design/backups.md#backups",
     tier: 2,
     edits: [{ file: "backup/core/plan.ts", find: "return disjoint;", replace: "return files;" }],
     scenarios: ["backups"],
@@ -222,7 +222,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
   {
     id: "B30",
     name: "a restore uploads whole files that an incremental backup has changed",
-    source: "design note 026",
+    source: "docs/design/regions.md#ingestion",
     tier: 2,
     edits: [
       {
@@ -236,7 +236,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
   {
     id: "B31",
     name: "the tables of a data file hold keys behind the range of its upload",
-    source: "design note 026",
+    source: "docs/design/regions.md#ingestion",
     tier: 2,
     edits: [
       {
@@ -250,7 +250,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
   {
     id: "B32",
     name: "a store restores any file that it finds under the name",
-    source: "design note 026",
+    source: "docs/design/regions.md#ingestion",
     tier: 2,
     edits: [
       {
@@ -264,7 +264,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
   {
     id: "B33",
     name: "a backup takes the long value of another version",
-    source: "design note 033",
+    source: "docs/design/backups.md#backups",
     tier: 2,
     edits: [
       {
@@ -278,7 +278,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
   {
     id: "B34",
     name: "a comparison of data files ignores the last bytes of a value",
-    source: "design note 033",
+    source: "docs/design/backups.md#backups",
     tier: 2,
     edits: [
       {
@@ -292,7 +292,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
   {
     id: "B35",
     name: "a raw data file holds the expiry as a part of the value",
-    source: "design note 033",
+    source: "docs/design/backups.md#backups",
     tier: 2,
     edits: [
       {
@@ -306,7 +306,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
   {
     id: "B40",
     name: "a store admits data files beyond its memory for them",
-    source: "design note 033",
+    source: "docs/design/backups.md#backups",
     tier: 2,
     edits: [
       {
@@ -320,7 +320,7 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
   {
     id: "B41",
     name: "a data file does not give all its memory back",
-    source: "design note 033",
+    source: "docs/design/backups.md#backups",
     tier: 2,
     edits: [
       {

@@ -19,7 +19,7 @@ export const BOOKKEEPING_BUGS: readonly PlantedBug[] = [
   {
     id: "A02",
     name: "deleted etcd keys still count towards the quota",
-    source: "design note 023",
+    source: "docs/design/placement.md#etcd-and-streams",
     tier: 1,
     edits: [
       {

@@ -258,7 +258,7 @@ import { dropProposal, fail, noteProposed, type Proposal } from "./propose.ts";`
   {
     id: "S31",
     name: "a restarted log continues behind the zeros of its last segment",
-    source: "design note 004",
+    source: "docs/design/storage.md#the-shared-log",
     tier: 1,
     edits: [
       {

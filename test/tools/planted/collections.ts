@@ -12,7 +12,7 @@ const bug = (
 ): PlantedBug => ({
   id,
   name,
-  source: "design note 045",
+  source: "docs/design/collections.md",
   tier: 1,
   edits: [{ file, find, replace }, ...others].map((edit) => ({
     ...edit,

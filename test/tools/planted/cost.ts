@@ -1,17 +1,17 @@
 /** Planted bugs that change no result, and only waste work. */
 import type { Edit, PlantedBug } from "./bug.ts";
 
-const waste = (id: string, name: string, note: string, ...edits: Edit[]): PlantedBug => ({
+const waste = (id: string, name: string, chapter: string, ...edits: Edit[]): PlantedBug => ({
   id,
   name,
-  source: `design note ${note}`,
+  source: `docs/design/${chapter}.md`,
   tier: 1,
   edits,
   scenarios: ["cost"],
 });
 
 export const COST_BUGS: readonly PlantedBug[] = [
-  waste("E01", "Bloom filters exclude nothing", "009", {
+  waste("E01", "Bloom filters exclude nothing", "storage", {
     file: "engine/storage/table/filter.ts",
     find: "return lineHas(filter, lineOf(hash.line, last /",
     replace: "return size > 0 || lineHas(filter, lineOf(hash.line, last /",
@@ -19,7 +19,7 @@ export const COST_BUGS: readonly PlantedBug[] = [
   waste(
     "E02",
     "every flush is compacted at once, down to the last level",
-    "009",
+    "storage",
     {
       file: "engine/storage/lsm/compaction/due-levels.ts",
       find: "if (score >= 1) due.push({ cf, level: 0,",
@@ -31,57 +31,57 @@ export const COST_BUGS: readonly PlantedBug[] = [
       replace: "last > 0)",
     },
   ),
-  waste("E03", "compactions keep no table", "038", {
+  waste("E03", "compactions keep no table", "regions", {
     file: "engine/storage/lsm/jobs/merge.ts",
     find: "input.isPartlyHidden || table.rangeTombstones.length > 0",
     replace: "input.isPartlyHidden || table.rangeTombstones.length >= 0",
   }),
-  waste("E04", "an incremental backup reads all tables", "033", {
+  waste("E04", "an incremental backup reads all tables", "backups", {
     file: "engine/store/backup/changed-sources.ts",
     find: "summary.newestTs > baseTs ||",
     replace: "summary.newestTs + baseTs > 0n ||",
   }),
-  waste("E05", "GC skips no table", "038", {
+  waste("E05", "GC skips no table", "regions", {
     file: "engine/store/gc/candidates.ts",
     find: "    const { summary } = table;\n",
     replace: "    const summary = table.size > 0 ? undefined : table.summary;\n",
   }),
-  waste("E06", "scans skip no deleted keys", "032", {
+  waste("E06", "scans skip no deleted keys", "storage", {
     file: "engine/mvcc/read/skipping.ts",
     find: "    return at;",
     replace: "    return position;",
   }),
-  waste("E07", "the recheck of a region's size never ends on a slow disk", "032", {
+  waste("E07", "the recheck of a region's size never ends on a slow disk", "storage", {
     file: "engine/store/split/checker.ts",
     find: "  else recheck(turn, replica);\n",
     replace: "",
   }),
-  waste("E08", "the deleted jobs of a queue wait with the other garbage of their region", "017", {
+  waste("E08", "the deleted jobs of a queue wait with the other garbage of their region", "storage", {
     file: "engine/store/gc/estimate.ts",
     find: "isDeleted = complete && dropped === found;",
     replace: "isDeleted = complete && dropped > found;",
   }),
-  waste("E09", "a scan that ends in its first slice records no empty range", "032", {
+  waste("E09", "a scan that ends in its first slice records no empty range", "storage", {
     file: "engine/store/reads/empty-ranges.ts",
     find: '"done" && found.length === 0',
     replace: '"done" && (isNew || found.length === 0)',
   }),
-  waste("E10", "small runs are merged with the last level when all places are taken", "009", {
+  waste("E10", "small runs are merged with the last level when all places are taken", "storage", {
     file: "engine/storage/lsm/compaction/picking.ts",
     find: "const gathered = all\n",
     replace: "const gathered = all || level > 0\n",
   }),
-  waste("E11", "an idle store skips no tick", "020", {
+  waste("E11", "an idle store skips no tick", "raft", {
     file: "engine/store/idle-ticks.ts",
     find: "longest - 1, MAX_SKIPPED)",
     replace: "longest - 1, MAX_SKIPPED, 0)",
   }),
-  waste("E12", "stores send keepalives at every tick", "020", {
+  waste("E12", "stores send keepalives at every tick", "raft", {
     file: "engine/store/leases/liveness.ts",
     find: "setLeases(turn, { keepaliveAt: now })",
     replace: "setLeases(turn, { keepaliveAt })",
   }),
-  waste("E13", "hibernating regions report to PD as often as awake ones", "020", {
+  waste("E13", "hibernating regions report to PD as often as awake ones", "raft", {
     file: "engine/store/leases/tick.ts",
     find: "  HEARTBEAT_INTERVALS * regionHeartbeatMs;",
     replace: "  Math.min(1, HEARTBEAT_INTERVALS) * regionHeartbeatMs;",

@@ -10,7 +10,7 @@ const bug = (
 ): PlantedBug => ({
   id,
   name,
-  source: "design note 010",
+  source: "docs/design/transactions.md",
   tier: 1,
   edits: [{ file: `client/core/${file}.ts`, find, replace }],
   scenarios: ["gc-rounds"],

@@ -121,7 +121,7 @@ export const MERGE_BUGS: readonly PlantedBug[] = [
   {
     id: "M09",
     name: "a merge asks for no flush, so it rolls back and is repeated until one happens anyway",
-    source: "design note 043",
+    source: "docs/design/simulator.md#rare-states",
     tier: 1,
     edits: [
       {

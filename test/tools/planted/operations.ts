@@ -19,7 +19,7 @@ export const OPERATION_BUGS: readonly PlantedBug[] = [
   {
     id: "O02",
     name: "a peer that is ready for a merge that was rolled back counts for the next attempt",
-    source: "design note 018",
+    source: "docs/design/regions.md#merges",
     tier: 1,
     edits: [
       {

@@ -10,7 +10,7 @@ const bug = (
 ): PlantedBug => ({
   id,
   name,
-  source: "design note 030",
+  source: "docs/design/requests.md",
   tier: 1,
   edits: [{ file: `engine/service/${file}.ts`, find, replace }],
   scenarios: ["overload"],

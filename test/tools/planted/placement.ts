@@ -135,7 +135,7 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
   {
     id: "HR1",
     name: "a store with time to spare splits a region by load",
-    source: "docs/design/022-scheduling.md",
+    source: "docs/design/placement.md#scheduling",
     tier: 1,
     edits: [
       {
@@ -149,7 +149,7 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
   {
     id: "HR2",
     name: "split keys are judged by the samples that they come from, so ascending keys are split",
-    source: "docs/design/022-scheduling.md",
+    source: "docs/design/placement.md#scheduling",
     tier: 1,
     edits: [
       {
@@ -177,7 +177,7 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
   {
     id: "P31",
     name: "an operator counts voters that wait for a snapshot towards the next quorum",
-    source: "design note 022",
+    source: "docs/design/placement.md#scheduling",
     tier: 1,
     edits: [
       {

@@ -5,7 +5,7 @@ export const PUSH_DOWN_BUGS: readonly PlantedBug[] = [
   {
     id: "X01",
     name: "a coprocessor scan reads the old version of a key whose lock is known to be committed",
-    source: "design note 024",
+    source: "docs/design/coprocessor.md",
     tier: 1,
     edits: [
       {
@@ -19,7 +19,7 @@ export const PUSH_DOWN_BUGS: readonly PlantedBug[] = [
   {
     id: "X02",
     name: "a table scan keeps the column offsets of the previous batch's rows",
-    source: "design note 024",
+    source: "docs/design/coprocessor.md",
     tier: 1,
     edits: [
       {
@@ -33,7 +33,7 @@ export const PUSH_DOWN_BUGS: readonly PlantedBug[] = [
   {
     id: "X03",
     name: "an ingestion keeps the pointers to the last change that skip its version",
-    source: "design note 026",
+    source: "docs/design/regions.md#ingestion",
     tier: 1,
     edits: [
       {
@@ -47,7 +47,7 @@ export const PUSH_DOWN_BUGS: readonly PlantedBug[] = [
   {
     id: "X04",
     name: "the first holder that releases a shared lock releases it for all",
-    source: "design note 010",
+    source: "docs/design/transactions.md",
     tier: 1,
     edits: [
       {
@@ -75,7 +75,7 @@ export const PUSH_DOWN_BUGS: readonly PlantedBug[] = [
   {
     id: "X06",
     name: "a costly row that is evaluated on another thread gets the values of the batch's first row",
-    source: "design note 025",
+    source: "docs/design/coprocessor.md#expressions",
     tier: 1,
     edits: [
       {

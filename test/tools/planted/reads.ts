@@ -5,7 +5,7 @@ export const READ_BUGS: readonly PlantedBug[] = [
   {
     id: "S40",
     name: "a read that waits for a block is answered with what it has found so far",
-    source: "design note 032",
+    source: "docs/design/storage.md#reads-that-do-not-block",
     tier: 1,
     edits: [
       {
@@ -33,7 +33,7 @@ export const READ_BUGS: readonly PlantedBug[] = [
   {
     id: "stale-empty-range",
     name: "a suspended scan records a range as empty, although a key was written there meanwhile",
-    source: "design note 032",
+    source: "docs/design/storage.md#reads-that-do-not-block",
     tier: 3,
     edits: [
       {
@@ -72,7 +72,7 @@ export const READ_BUGS: readonly PlantedBug[] = [
   {
     id: "C09",
     name: "a coprocessor request does not check the in-memory locks of async commits",
-    source: "design note 024",
+    source: "docs/design/coprocessor.md",
     tier: 1,
     edits: [
       {
@@ -86,7 +86,7 @@ export const READ_BUGS: readonly PlantedBug[] = [
   {
     id: "passed-value",
     name: "a scan's lookup of a long value passes the source that has it as its next key",
-    source: "design note 032",
+    source: "docs/design/storage.md#reads-that-do-not-block",
     tier: 1,
     edits: [
       {
@@ -100,7 +100,7 @@ export const READ_BUGS: readonly PlantedBug[] = [
   {
     id: "C20",
     name: "a direct get passes the in-memory lock of a commit in progress",
-    source: "design note 010",
+    source: "docs/design/transactions.md",
     tier: 1,
     edits: [
       {
@@ -114,7 +114,7 @@ export const READ_BUGS: readonly PlantedBug[] = [
   {
     id: "direct-scan",
     name: "a direct scan or batch get passes the in-memory lock of a commit in progress",
-    source: "design note 010",
+    source: "docs/design/transactions.md",
     tier: 3,
     edits: [
       {
@@ -128,7 +128,7 @@ export const READ_BUGS: readonly PlantedBug[] = [
   {
     id: "C40",
     name: "a step after a direct get begins without raising max_ts",
-    source: "design note 010",
+    source: "docs/design/transactions.md",
     tier: 1,
     edits: [
       {
@@ -142,7 +142,7 @@ export const READ_BUGS: readonly PlantedBug[] = [
   {
     id: "C10",
     name: "a scan for locks does not raise max_ts",
-    source: "design note 010",
+    source: "docs/design/transactions.md",
     tier: 1,
     edits: [
       {

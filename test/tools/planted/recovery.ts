@@ -5,7 +5,7 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = [
   {
     id: "U01",
     name: "unsafe recovery does not apply the entries that a survivor does not know to be committed",
-    source: "design note 028",
+    source: "docs/design/placement.md#disaster-recovery",
     tier: 2,
     edits: [
       {
@@ -19,7 +19,7 @@ export const RECOVERY_BUGS: readonly PlantedBug[] = [
   {
     id: "U02",
     name: "recover-pd continues after the highest id that a store has seen",
-    source: "design note 028",
+    source: "docs/design/placement.md#disaster-recovery",
     tier: 1,
     edits: [
       {

@@ -1,7 +1,7 @@
 /** Planted bugs of the request path, and of jobs whose own requests are refused. */
 import type { PlantedBug } from "./bug.ts";
 
-const source = "design note 037";
+const source = "docs/design/requests.md#the-request-path";
 
 export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
   {
@@ -92,7 +92,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
   {
     id: "Y07",
     name: "a leader accepts a raw write that its client has given up and sent again",
-    source: "design note 008",
+    source: "docs/design/regions.md",
     tier: 1,
     edits: [
       {
@@ -106,7 +106,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
   {
     id: "Y08",
     name: "a leader accepts a raw write that was sent to it in an earlier term",
-    source: "design note 008",
+    source: "docs/design/regions.md",
     tier: 2,
     edits: [
       {
@@ -120,7 +120,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
   {
     id: "Y30",
     name: "a region applies a raw write again after its answer was lost",
-    source: "design note 008",
+    source: "docs/design/regions.md",
     tier: 2,
     edits: [
       {
@@ -134,7 +134,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
   {
     id: "Y31",
     name: "a merge forgets the raw writes that its source has applied",
-    source: "design note 008",
+    source: "docs/design/regions.md",
     tier: 2,
     edits: [
       {
@@ -148,7 +148,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
   {
     id: "Y09",
     name: "an asynchronous commit whose keys are all locked is reported as not committed",
-    source: "design note 010",
+    source: "docs/design/transactions.md",
     tier: 1,
     edits: [
       {
@@ -162,7 +162,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
   {
     id: "Y10",
     name: "a commit whose record may have been collected is reported as not committed",
-    source: "design note 010",
+    source: "docs/design/transactions.md",
     tier: 3,
     edits: [
       {
@@ -204,7 +204,7 @@ export const REQUEST_PATH_BUGS: readonly PlantedBug[] = [
   {
     id: "Y13",
     name: "a get ignores every key error but a lock",
-    source: "design note 019",
+    source: "docs/design/simulator.md#parts",
     tier: 1,
     edits: [
       {

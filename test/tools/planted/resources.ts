@@ -19,7 +19,7 @@ export const RESOURCE_BUGS: readonly PlantedBug[] = [
   {
     id: "L20",
     name: "the receiver of a snapshot asks for the same piece again and again",
-    source: "design note 038",
+    source: "docs/design/regions.md#bulk-data",
     tier: 1,
     edits: [
       {
@@ -33,7 +33,7 @@ export const RESOURCE_BUGS: readonly PlantedBug[] = [
   {
     id: "L21",
     name: "a round of the split checker measures only its first region",
-    source: "design note 008",
+    source: "docs/design/regions.md",
     tier: 1,
     edits: [
       {

@@ -117,7 +117,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   {
     id: "S47",
     name: "a backup's data file lacks the expiry of its values",
-    source: "design note 019",
+    source: "docs/design/simulator.md#parts",
     tier: 1,
     edits: [
       {
@@ -131,7 +131,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   {
     id: "S48",
     name: "a merge that meets corruption ends as if its input had ended",
-    source: "design note 019",
+    source: "docs/design/simulator.md#parts",
     tier: 1,
     edits: [
       {
@@ -145,7 +145,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   {
     id: "S49",
     name: "a summary omits the expiry of versions, so GC skips their table",
-    source: "design note 019",
+    source: "docs/design/simulator.md#parts",
     tier: 1,
     edits: [
       {
@@ -159,7 +159,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
   {
     id: "S53",
     name: "a write record that ends within a field is accepted",
-    source: "design note 019",
+    source: "docs/design/simulator.md#parts",
     tier: 1,
     edits: [
       {

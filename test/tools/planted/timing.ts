@@ -119,7 +119,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
   {
     id: "LS1",
     name: "a store keeps its epoch of support after a message from another start of the leader's store",
-    source: "design note 020",
+    source: "docs/design/raft.md#hibernation",
     tier: 3,
     edits: [
       {
@@ -133,7 +133,7 @@ export const TIMING_BUGS: readonly PlantedBug[] = [
   {
     id: "LS2",
     name: "a follower forgets its promise after a message from another start of the leader's store",
-    source: "design note 020",
+    source: "docs/design/raft.md#hibernation",
     tier: 3,
     edits: [
       {

@@ -5,7 +5,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
   {
     id: "G01",
     name: "a follower reports staged tables before its manifest lists them",
-    source: "design note 026",
+    source: "docs/design/regions.md#ingestion",
     tier: 1,
     edits: [
       {
@@ -20,7 +20,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
   {
     id: "G02",
     name: "an excision removes a table that crosses the border of its range",
-    source: "design note 038",
+    source: "docs/design/regions.md#bulk-data",
     tier: 1,
     edits: [
       {
@@ -34,7 +34,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
   {
     id: "G03",
     name: "a compaction installs its output in a range that was excised while it ran",
-    source: "design note 038",
+    source: "docs/design/regions.md#bulk-data",
     tier: 1,
     edits: [
       {
@@ -48,7 +48,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
   {
     id: "G04",
     name: "a summary overlooks a key with two versions, so GC skips its table",
-    source: "design note 038",
+    source: "docs/design/regions.md#bulk-data",
     tier: 1,
     edits: [
       {
@@ -62,7 +62,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
   {
     id: "G05",
     name: "GC leaves out two tables that have versions of the same key",
-    source: "design note 038",
+    source: "docs/design/regions.md#bulk-data",
     tier: 1,
     edits: [
       {
@@ -76,7 +76,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
   {
     id: "G06",
     name: "a compaction keeps a table that a newer range tombstone hides in part",
-    source: "design note 038",
+    source: "docs/design/regions.md#bulk-data",
     tier: 1,
     edits: [
       {
@@ -90,7 +90,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
   {
     id: "G07",
     name: "snapshots ignore the rate limit, and delay clients",
-    source: "design note 038",
+    source: "docs/design/regions.md#bulk-data",
     tier: 1,
     edits: [
       {
@@ -132,7 +132,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
   {
     id: "G10",
     name: "a store waits without a limit for backup storage that hangs",
-    source: "design note 033",
+    source: "docs/design/backups.md#backups",
     tier: 1,
     edits: [
       {
@@ -188,7 +188,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
   {
     id: "G33",
     name: "a repeated range deletion skips a key that was written since the last one",
-    source: "design note 010",
+    source: "docs/design/transactions.md",
     tier: 1,
     edits: [
       {
@@ -230,7 +230,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
   {
     id: "G36",
     name: "a region forgets raw writes without noting it, so a repeated one is applied again",
-    source: "design note 008",
+    source: "docs/design/regions.md",
     tier: 1,
     edits: [
       {
@@ -244,7 +244,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
   {
     id: "G20",
     name: "a lock's delete leaves no tombstone while the filter of its table is being read",
-    source: "design note 009",
+    source: "docs/design/storage.md#the-lsm-tree",
     tier: 1,
     edits: [
       {
@@ -258,7 +258,7 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
   {
     id: "G21",
     name: "the range tombstone of deleted locks covers the live lock before them",
-    source: "design note 009",
+    source: "docs/design/storage.md#the-lsm-tree",
     tier: 2,
     edits: [
       { file: "engine/region/lock-tombstones.ts", find: "keyAfter(below)", replace: "below" },

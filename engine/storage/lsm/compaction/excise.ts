@@ -1,6 +1,6 @@
 /**
  * Excision: a snapshot's tables replace all tables of its range in one version edit, and enter the
- * lowest levels (docs/design/038-bulk-data.md). That needs tables that end at the range's borders.
+ * lowest levels (docs/design/regions.md#bulk-data). That needs tables that end at the range's borders.
  * While the snapshot is received, jobs therefore end their tables there, and compactions divide the
  * tables that cross them.
  */

@@ -10,7 +10,7 @@
  *
  * Values are copied because they arrive as views of network or log buffers, which they would keep
  * alive. An object per value would also cost memory and garbage collection time: see
- * docs/design/009-lsm.md, "What an entry costs".
+ * docs/design/storage.md#the-lsm-tree, "What an entry costs".
  */
 import { readU32, writeU32 } from "../../../base/big-endian.ts";
 import { assert } from "../../../base/assert.ts";

@@ -1,6 +1,6 @@
 /**
  * Draws the faults of a run, without knowing how many requests its program will send
- * (docs/design/042-call-faults.md#drawing).
+ * (docs/design/testing-programs.md#drawing).
  */
 import { baseOf, type Decisions, seededDraws } from "../../../base/decisions/decisions.ts";
 import { CERTAIN, chance, pick, pickWeighted, quickRandom } from "../../../base/random.ts";

@@ -1,7 +1,7 @@
 /**
  * Decides whether a source that has had many faults gets more. A job that starts again after each
  * fault can look like a long loop, so it needs gaps without faults, of any length
- * (docs/design/042-call-faults.md#long-runs).
+ * (docs/design/testing-programs.md#long-runs).
  */
 import { baseOf, type Decisions } from "../../../base/decisions/decisions.ts";
 import { pick, quickRandom } from "../../../base/random.ts";

@@ -1,6 +1,6 @@
 /**
  * Skips the time between two events of the processes, while the cluster has nothing to do but to
- * tick (docs/design/042-call-faults.md#cost).
+ * tick (docs/design/testing-programs.md#cost).
  */
 import { missing } from "../../../checkers/convergence.ts";
 import { suspend } from "../../../clock/clock.ts";

@@ -1,4 +1,4 @@
-/** The laws of admission control (design note 030), for a service on slowed processors. */
+/** The laws of admission control (docs/design/requests.md), for a service on slowed processors. */
 import * as assert from "uvu/assert";
 import type { Ports, Priority } from "../../../../client/core/ports.ts";
 import { serverOf } from "../../../../sim/cluster/service/server.ts";

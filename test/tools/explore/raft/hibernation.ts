@@ -1,5 +1,5 @@
 /**
- * A model of the keepalives between stores, for one region (docs/design/020-leases.md). It calls
+ * A model of the keepalives between stores, for one region (docs/design/raft.md#hibernation). It calls
  * `engine/raft/quiescence.ts` and `engine/region/support.ts` where a store does. A response tells
  * whether the follower still hibernates, which stands for the store's list of withdrawals.
  */
