@@ -3,7 +3,6 @@ import { keyFromBytes, keyToBytes } from "../../../engine/base/bytes.ts";
 import { physicalOf } from "../../../engine/base/timestamp.ts";
 import { ClientError } from "../../../client/core/errors.ts";
 import { RawClient } from "../../../client/core/raw/raw-client.ts";
-import { tikvHasTtl } from "../../../client/core/raw/tikv-ttl.ts";
 import type { Snapshot } from "../../../client/core/reads/snapshot.ts";
 import { TxnClient } from "../../../client/core/txn/txn-client.ts";
 import { EXIT } from "../../common/failure.ts";
@@ -39,25 +38,11 @@ export async function get(text: string, flags: ReadFlags): Promise<void> {
   });
 }
 
-/** `RawGetKeyTTL` ends the process of a TiKV store whose keys cannot expire. */
-export async function rawTtl(
-  { cluster, options, backoff }: Omit<Session, "connection">,
-  key: Uint8Array,
-): Promise<number | undefined> {
-  const client = new RawClient(cluster);
-  const at = keyFromBytes(key);
-  // The lookup of a store shows whether it is Rutile's.
-  await cluster.addressOf(backoff(), (await cluster.locate(backoff(), at)).route);
-  const mayBeFatal = !cluster.stores.areRutile && cluster.placement.keyspaceName === undefined;
-  if (!mayBeFatal || (await tikvHasTtl(cluster, backoff(), at))) return client.ttl(key, options);
-  return (await client.get(key, options)) === undefined ? undefined : 0;
-}
-
 /** Without `--raw` a raw key is found too, because the command first knew only those. */
 export async function ttl(text: string, flags: KeyFlags): Promise<void> {
   const key = readKey(text, flags);
   const raw = (): Promise<number | undefined> =>
-    withSession({ ...flags, raw: true }, (session) => rawTtl(session, key));
+    withSession({ ...flags, raw: true }, (s) => new RawClient(s.cluster).ttl(key, s.options));
   const transactional = (): Promise<number | undefined> =>
     withSession(flags, (session) => transactionalTtl(session, key));
   const both = flags.dataDir === undefined ? [raw, transactional] : [transactional];

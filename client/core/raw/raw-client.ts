@@ -28,6 +28,7 @@ import { readInPages, TARGET_BYTES, withLargestPair } from "../routing/reply-siz
 import type { Change, Swap } from "./change.ts";
 import { type CoprocessorOptions, mapRegions, type RegionResult } from "./coprocessor.ts";
 import { OrderedWrites } from "./ordered-writes.ts";
+import { tikvHasTtl } from "./tikv-ttl.ts";
 import { throwIfRefused } from "./write-calls.ts";
 
 /** The options of one operation. */
@@ -193,6 +194,8 @@ export class RawClient {
   ttl(key: BytesLike, options: RawOptions = {}): Promise<number | undefined> {
     return this.#cluster.trace("ttl", key, async () => {
       const at = keyOf(key);
+      if (!this.#cluster.stores.areRutile && (await this.#isTikvWithoutTtl(at, options)))
+        return (await this.get(key, options)) === undefined ? undefined : 0;
       const response = await this.#one(at, options, (context) => ({
         method: "RawGetKeyTTL",
         request: RawGetKeyTTLRequest.make({ context, key: at, cf: cfOf(options) }),
@@ -250,6 +253,18 @@ export class RawClient {
   #backoff(options: RawOptions): Backoff {
     this.#cluster.options.check(options, RAW_RULES);
     return new Backoff(this.#cluster.ports, options.timeoutMs ?? TIMEOUT_MS, options.signal);
+  }
+
+  /** `RawGetKeyTTL` ends the process of a TiKV store whose keys cannot expire. */
+  async #isTikvWithoutTtl(key: Key, options: RawOptions): Promise<boolean> {
+    const cluster = this.#cluster;
+    const backoff = this.#backoff(options);
+    if (cluster.placement.keyspaceName !== undefined) return false;
+    // The lookup of a store shows whose it is. The probe finds another one if that has been
+    // removed.
+    const address = await cluster.addressOf(backoff, (await cluster.locate(backoff, key)).route);
+    if (address !== undefined && !cluster.stores.areTikv) return false;
+    return !(await tikvHasTtl(cluster, backoff, key)) && cluster.stores.areTikv;
   }
 
   #one<M extends TikvCall["method"]>(

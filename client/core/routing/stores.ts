@@ -4,6 +4,7 @@ import {
   BASE_LEVEL,
   type Feature,
   type FeatureLevel,
+  isTikvBuild,
   levelOfTag,
 } from "../../../engine/base/features.ts";
 import type { Peer, Store } from "../../../engine/protocol/gen/metapb.ts";
@@ -29,6 +30,7 @@ export class StoreCache {
   readonly #addresses = new Map<number, string>();
   readonly #labels = new Map<number, Labelled>();
   readonly #levels = new Map<number, FeatureLevel>();
+  #areTikv = false;
   readonly #refreshes: Background<number>;
   readonly #lookups = new SharedLookups<number, string | undefined>();
   readonly #lookedUpMs = new Map<number, number>();
@@ -63,6 +65,11 @@ export class StoreCache {
   get areRutile(): boolean {
     for (const level of this.#levels.values()) if (level > BASE_LEVEL) return true;
     return false;
+  }
+
+  /** True once a store has named a build of TiKV. Before the first lookup, neither is known. */
+  get areTikv(): boolean {
+    return this.#areTikv;
   }
 
   /** As of now, because the store may have been upgraded. False if it was removed. */
@@ -123,6 +130,7 @@ export class StoreCache {
     this.#labels.set(id, { labels: store?.labels ?? [], expiresMs });
     if (store === undefined || store.address === "") return undefined;
     this.#levels.set(id, levelOfTag(store.gitHash));
+    this.#areTikv ||= isTikvBuild(store.gitHash);
     this.#lookedUpMs.set(id, this.#ports.clock.nowMs());
     this.#addresses.set(id, store.address);
     return store.address;

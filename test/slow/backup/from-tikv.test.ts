@@ -2,11 +2,11 @@
 import * as assert from "uvu/assert";
 import { takeBackup } from "../../../backup/core/backup.ts";
 import { followBackup } from "../../../backup/core/follow.ts";
-import { backoffOf, type Run } from "../../../backup/core/ports.ts";
+import type { Run } from "../../../backup/core/ports.ts";
 import { restoreBackup } from "../../../backup/core/restore.ts";
 import { newMark } from "../../../backup/node/save.ts";
 import { type DataSet, withClusterDataSet } from "../../../cli/ctl/export/data-set.ts";
-import { rawTtl } from "../../../cli/ctl/live/data.ts";
+import { RawClient } from "../../../client/core/raw/raw-client.ts";
 import { GcHolds } from "../../../client/core/feed/gc-hold.ts";
 import { TxnClient } from "../../../client/core/txn/txn-client.ts";
 import { EMPTY_KEY, Key, keyFromBytes } from "../../../engine/base/bytes.ts";
@@ -146,12 +146,11 @@ test("a raw export or import is refused if TiKV would drop expiry times", async 
   assert.match(await messageOf(expiring), /is TiKV.*without its expiry/);
 });
 
-test("ctl ttl sends no RawGetKeyTTL to a TiKV without storage.enable-ttl", async () => {
+test("the client sends no RawGetKeyTTL to a TiKV without storage.enable-ttl", async () => {
   const ask = async (run: Run): Promise<unknown[]> => {
     const cluster = run.connect("raw", undefined);
-    const { timeoutMs } = run;
-    const session = { cluster, options: { timeoutMs }, backoff: () => backoffOf(run, cluster) };
-    const ttls = ["session", "absent"].map((key) => rawTtl(session, Buffer.from(key)));
+    const client = new RawClient(cluster);
+    const ttls = ["session", "absent"].map((key) => client.ttl(key));
     return [...(await Promise.all(ttls)), cluster.stores.areRutile];
   };
   assert.equal(await new OlderPd().run(ask), [0, undefined, false]);
