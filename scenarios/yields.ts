@@ -1,7 +1,7 @@
 /**
- * By scenario, the bugs and mutants of the engine that it has caught (docs/design/simulator.md#campaigns), and
- * 5 more if it is in the default batch. A campaign divides its time by these.
- * `test/tools/planted/yields.ts` counts them.
+ * By scenario, the bugs and mutants of the engine that it has caught
+ * (docs/design/simulator.md#campaigns), and 5 more if it is in the default batch. A campaign
+ * divides its time by these. `test/tools/planted/yields.ts` counts them.
  */
 export const YIELDS: Readonly<Record<string, number>> = {
   "mvcc-storage": 69,

@@ -1,6 +1,7 @@
 /**
- * The mark of a backup's log (docs/design/backups.md#backups). It lies in the log's first region, and
- * is advanced before each segment is written. An older copy of the data has it at an earlier time.
+ * The mark of a backup's log (docs/design/backups.md#backups). It lies in the log's first region,
+ * and is advanced before each segment is written. An older copy of the data has it at an earlier
+ * time.
  */
 import { type Key, keyAfter } from "../../engine/base/bytes.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";

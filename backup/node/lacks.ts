@@ -1,7 +1,8 @@
 /**
- * The data that a backup lacks although no flag has left it out (docs/design/backups.md#backups). A log
- * cannot hold raw keys, other keyspaces or etcd keys, and chains of releases before 0.14.0 hold one
- * kind of keys. A command fails if it was asked for such data, unless the user accepts the lack.
+ * The data that a backup lacks although no flag has left it out (docs/design/backups.md#backups). A
+ * log cannot hold raw keys, other keyspaces or etcd keys, and chains of releases before 0.14.0 hold
+ * one kind of keys. A command fails if it was asked for such data, unless the user accepts the
+ * lack.
  */
 import { MAX_TIMESTAMP } from "../../engine/base/timestamp.ts";
 import type { Stored } from "../core/chain.ts";

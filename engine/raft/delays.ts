@@ -1,7 +1,8 @@
 /**
  * How much longer than an election timeout a node waits for its peers, from the delays that it has
- * observed (docs/design/requests.md#stalls-and-the-grace). The grace only postpones a campaign, a step-down or a
- * hand-over. Promises, leases and the abort of a transfer keep their configured times.
+ * observed (docs/design/requests.md#stalls-and-the-grace). The grace only postpones a campaign, a
+ * step-down or a hand-over. Promises, leases and the abort of a transfer keep their configured
+ * times.
  */
 import { NEVER_MS } from "./progress.ts";
 

@@ -1,7 +1,8 @@
 /**
  * Groups that are not ticked while idle. Their owner watches the other nodes instead, and credits
  * that contact to the timers. It extends a lease only for a follower that supports the leader: one
- * whose owner credits the same contact to its promise not to vote (docs/design/raft.md#hibernation).
+ * whose owner credits the same contact to its promise not to vote
+ * (docs/design/raft.md#hibernation).
  */
 import { assert } from "../base/assert.ts";
 import type { PeerId } from "../base/ids.ts";

@@ -26,7 +26,10 @@ const NO_FORWARDED: readonly ForwardedRead[] = [];
 export const noReads = (nextNumber: Ticket): Reads =>
   readsOf(0, NO_READS, NO_ROUNDS, NO_FORWARDED, nextNumber);
 
-/** The only constructor of `Reads`, to keep one shape (`docs/design/architecture.md#the-persistent-btree`). */
+/**
+ * The only constructor of `Reads`, to keep one shape
+ * (`docs/design/architecture.md#the-persistent-btree`).
+ */
 const readsOf = (
   round: number,
   waiting: readonly Read[],

@@ -1,7 +1,7 @@
 /**
  * The hibernation state of a store: which replicas are ticked, which hibernate, which wait to be
- * woken, and the lease support that it exchanges with other stores (`docs/design/raft.md#hibernation`).
- * All times are milliseconds on this store's monotonic clock.
+ * woken, and the lease support that it exchanges with other stores
+ * (`docs/design/raft.md#hibernation`). All times are milliseconds on this store's monotonic clock.
  */
 import type { RegionId, StoreId } from "../base/ids.ts";
 import * as idMap from "../base/id-map.ts";

@@ -1,7 +1,7 @@
 /**
  * A backup that has read all its data leaves a random mark in the descriptor of each region
- * (docs/design/backups.md#backups). An older copy of the data lacks that mark. So a region that has it
- * continues the history from which the backup was taken, and may list the changes since then.
+ * (docs/design/backups.md#backups). An older copy of the data lacks that mark. So a region that has
+ * it continues the history from which the backup was taken, and may list the changes since then.
  * The log of a backup has a mark in its first region, which it advances before each segment.
  */
 import { timestampOfVersion } from "../mvcc/keys.ts";

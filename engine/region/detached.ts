@@ -1,6 +1,7 @@
 /**
  * A detached replica has left its Raft group for good. It serves nothing, and keeps its data until
- * unsafe recovery gives it to a new region or destroys it (docs/design/placement.md#disaster-recovery).
+ * unsafe recovery gives it to a new region or destroys it
+ * (docs/design/placement.md#disaster-recovery).
  */
 import type { Term } from "../base/ids.ts";
 import type { RaftInput } from "../raft/types.ts";

@@ -1,6 +1,6 @@
 /**
- * Finds and applies ingest entries (docs/design/regions.md#ingestion). A replica has the tables of each
- * such entry in its log, unless it has appended the entry below feature level 9.
+ * Finds and applies ingest entries (docs/design/regions.md#ingestion). A replica has the tables of
+ * each such entry in its log, unless it has appended the entry below feature level 9.
  */
 import { nextIndex, type RegionId } from "../base/ids.ts";
 import type { Wire } from "../base/wire.ts";

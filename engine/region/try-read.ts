@@ -1,8 +1,8 @@
 /**
- * The only way in which a step reads tables and files (docs/design/storage.md#reads-that-do-not-block). A step must
- * not wait for the disk, so a read that misses the cache is abandoned, and runs again once its
- * block has arrived. `Turn.tables` and `Turn.data` lack the methods that read, so that no code can
- * bypass this.
+ * The only way in which a step reads tables and files
+ * (docs/design/storage.md#reads-that-do-not-block). A step must not wait for the disk, so a read
+ * that misses the cache is abandoned, and runs again once its block has arrived. `Turn.tables` and
+ * `Turn.data` lack the methods that read, so that no code can bypass this.
  */
 import { assert } from "../base/assert.ts";
 import type { Cause } from "../storage/io-counts.ts";

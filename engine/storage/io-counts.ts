@@ -1,6 +1,7 @@
 /**
- * What a store has read, written and sent since its start, by cause (docs/design/simulator.md#cost). The
- * counts are mutable and belong to the process. No decision depends on them.
+ * What a store has read, written and sent since its start, by cause
+ * (docs/design/simulator.md#cost). The counts are mutable and belong to the process. No decision
+ * depends on them.
  */
 import type { DiskFill, DiskOperation, DiskRead, DiskReader, FileName } from "./disk.ts";
 

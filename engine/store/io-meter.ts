@@ -1,7 +1,7 @@
 /**
- * Finds the cause of each effect of a store (docs/design/simulator.md#cost). A driver has one meter for
- * each process. It counts jobs and the messages between stores itself, because only it sees their
- * slices and their encoded sizes.
+ * Finds the cause of each effect of a store (docs/design/simulator.md#cost). A driver has one meter
+ * for each process. It counts jobs and the messages between stores itself, because only it sees
+ * their slices and their encoded sizes.
  */
 import type { DataFile, KvPair } from "../protocol/gen/kvrpcpb.ts";
 import { payloadBytes, responseBytes } from "../protocol/sizes.ts";

@@ -1,7 +1,7 @@
 /**
  * A part runs one component of the engine alone, without servers, clients or network
- * (docs/design/simulator.md#parts). Each step is an operation of the schedule, so a failing run shrinks to the steps that it
- * needs.
+ * (docs/design/simulator.md#parts). Each step is an operation of the schedule, so a failing run
+ * shrinks to the steps that it needs.
  */
 import { AssertionError } from "../../engine/base/assert.ts";
 import { type Choice, pick, type Random } from "../base/random.ts";

@@ -132,7 +132,9 @@ export function apply(catalog: Catalog, command: Command): Applied {
 export const withPeers = (catalog: Catalog, peers: readonly MemberPeer[]): Catalog =>
   shaped({ ...catalog, peers });
 
-/** The same catalog in the one shape of all (`docs/design/architecture.md#the-persistent-btree`). */
+/**
+ * The same catalog in the one shape of all (`docs/design/architecture.md#the-persistent-btree`).
+ */
 const shaped = (catalog: Catalog): Catalog => ({
   level: catalog.level,
   clusterId: catalog.clusterId,

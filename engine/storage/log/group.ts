@@ -64,7 +64,8 @@ export const NO_HARD_STATE: HardState = { term: Term(0), vote: PeerId(0), commit
 const NOTHING_TRUNCATED: Truncated = { index: LogIndex(0), term: Term(0) };
 
 /**
- * Copies the group with a fixed field order, for one V8 shape (docs/design/architecture.md#the-persistent-btree).
+ * Copies the group with a fixed field order, for one V8 shape
+ * (docs/design/architecture.md#the-persistent-btree).
  */
 const shaped = (group: GroupLog): GroupLog => ({
   region: group.region,

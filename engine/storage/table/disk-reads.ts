@@ -1,9 +1,9 @@
 /**
- * Reads that do not block the step (docs/design/storage.md#reads-that-do-not-block). A reader runs as an *attempt*.
- * While the disk is slow, a read inside an attempt issues an asynchronous read and fails as
- * `pending`. The attempt goes on, to request whatever else it lacks, but its result is discarded.
- * Its *waiter* holds all requested bytes until an attempt succeeds, so it makes progress with a
- * block cache of any size. Waiters belong to the store's state, which lends them for one step.
+ * Reads that do not block the step (docs/design/storage.md). A reader runs as an *attempt*. While
+ * the disk is slow, a read inside an attempt issues an asynchronous read and fails as `pending`.
+ * The attempt goes on, to request whatever else it lacks, but its result is discarded. Its *waiter*
+ * holds all requested bytes until an attempt succeeds, so it makes progress with a block cache of
+ * any size. Waiters belong to the store's state, which lends them for one step.
  */
 import type { Crc32 } from "../../base/checksum.ts";
 import type { Xxh32 } from "../../base/xxhash.ts";

@@ -1,7 +1,8 @@
 /**
  * Decides whether the garbage in a region's tables may wait. A summary shows that a table has
  * garbage, but not how much, so entries are sampled in proportion to their size on disk. A sweep of
- * the tables then reads at most about sixteen times what it frees (docs/design/storage.md#disk-space).
+ * the tables then reads at most about sixteen times what it frees
+ * (docs/design/storage.md#disk-space).
  *
  * Some garbage slows scans however little space it takes: the deleted keys at the head of a queue,
  * and the old versions of hot rows. A table in which a sample finds either never waits.

@@ -99,7 +99,10 @@ export interface RegionScan {
   readonly expiresAtMs: number;
 }
 
-/** A copy with the same hidden class as all others (`docs/design/architecture.md#the-persistent-btree`). */
+/**
+ * A copy with the same hidden class as all others
+ * (`docs/design/architecture.md#the-persistent-btree`).
+ */
 export const shaped = (gc: GcState): GcState => ({
   safePoint: gc.safePoint,
   keyspaces: gc.keyspaces,

@@ -1,4 +1,6 @@
-/** What a cluster without faults must serve below and above its capacity (docs/design/requests.md). */
+/**
+ * What a cluster without faults must serve below and above its capacity (docs/design/requests.md).
+ */
 import type { ClientError } from "../../../client/core/errors.ts";
 import { placedReplicas } from "../../cluster/replicas.ts";
 import { serverOf } from "../../cluster/service/server.ts";

@@ -1,6 +1,7 @@
 /**
  * Judges each request that a store's admission starts, in all runs with the request path
- * (docs/design/requests.md). No fault excuses these rules, because they concern only what the store has received.
+ * (docs/design/requests.md). No fault excuses these rules, because they concern only what the store
+ * has received.
  */
 import { escaped } from "../../../engine/base/bytes.ts";
 import type { Context } from "../../../engine/protocol/gen/kvrpcpb.ts";

@@ -1,6 +1,7 @@
 /**
- * The most grace that a server may add to an election timeout (docs/design/requests.md#stalls-and-the-grace). It
- * uses none of the engine's functions, and takes overload from the ticks that it has seen.
+ * The most grace that a server may add to an election timeout
+ * (docs/design/requests.md#stalls-and-the-grace). It uses none of the engine's functions, and takes
+ * overload from the ticks that it has seen.
  */
 import type { Delays } from "../../../engine/raft/delays.ts";
 import type { Step } from "../published-step.ts";

@@ -1,4 +1,7 @@
-/** A starting store finds its newest commit, and takes no raw key for one (docs/design/placement.md#disaster-recovery). */
+/**
+ * A starting store finds its newest commit, and takes no raw key for one
+ * (docs/design/placement.md#disaster-recovery).
+ */
 import { concatBytes, Key } from "../../../engine/base/bytes.ts";
 import { composeTimestamp, physicalOf } from "../../../engine/base/timestamp.ts";
 import { encodeKey, versionKey } from "../../../engine/mvcc/keys.ts";

@@ -1,4 +1,7 @@
-/** Loads on a model of a store, each with the laws of admission that it tests (docs/design/requests.md). */
+/**
+ * Loads on a model of a store, each with the laws of admission that it tests
+ * (docs/design/requests.md).
+ */
 import { CommandPri, Mutation } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { AdmissionQueue } from "../../../engine/service/admission/queue.ts";
 import { between, pick, type Random } from "../../base/random.ts";

@@ -1,4 +1,6 @@
-/** Evaluates a call that is written as text, in the notation of docs/design/coprocessor.md#testing. */
+/**
+ * Evaluates a call that is written as text, in the notation of docs/design/coprocessor.md#testing.
+ */
 import { compileExpression } from "../../../engine/coprocessor/compile/expressions.ts";
 import { evalContext, EvalFlag, SqlMode } from "../../../engine/coprocessor/evaluation/context.ts";
 import { bytesOf } from "../../../engine/coprocessor/text/utf8.ts";

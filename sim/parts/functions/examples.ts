@@ -1,4 +1,6 @@
-/** MySQL's and TiDB's rules at their borders, in the notation of docs/design/coprocessor.md#testing. */
+/**
+ * MySQL's and TiDB's rules at their borders, in the notation of docs/design/coprocessor.md#testing.
+ */
 export const EXAMPLES: string = String.raw`
 PlusInt.Unsigned: <Unsigned>18446744073709551615; 1 | <Unsigned>1; -2 | PlusDecimal: 9×81; 1
   | MultiplyDecimal: 9×50; 9×50 | IntDivideDecimal: 9×30; 1 | FloorDecToInt: 9×30

@@ -1,7 +1,7 @@
 /**
- * Uploads six pairs to a region in two chunks (docs/design/regions.md#ingestion). A malformed upload must be refused
- * and leave nothing. An undisturbed one must succeed. One with faults may fail, but if it is
- * acknowledged, every replica must have all pairs.
+ * Uploads six pairs to a region in two chunks (docs/design/regions.md#ingestion). A malformed
+ * upload must be refused and leave nothing. An undisturbed one must succeed. One with faults may
+ * fail, but if it is acknowledged, every replica must have all pairs.
  */
 import { Key } from "../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP, type Timestamp, ZERO_TIMESTAMP } from "../../../engine/base/timestamp.ts";

@@ -1,4 +1,6 @@
-/** PD's scheduler, with hundreds of regions on models of stores (docs/design/simulator.md#parts). */
+/**
+ * PD's scheduler, with hundreds of regions on models of stores (docs/design/simulator.md#parts).
+ */
 import { loadOf } from "../../../engine/placement/catalog/registry.ts";
 import { isServing, type PlacementConfig } from "../../../engine/placement/index.ts";
 import { seededDraws, seededLater } from "../../base/decisions/decisions.ts";

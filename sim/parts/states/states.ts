@@ -1,7 +1,7 @@
 /**
- * The part `rare-states` (docs/design/simulator.md#rare-states). A seed starts a few stores once, and makes several
- * short runs on them. Each run combines generated states, takes some steps in any order, and ends
- * its faults. The next one begins with whatever it has left.
+ * The part `rare-states` (docs/design/simulator.md#rare-states). A seed starts a few stores once,
+ * and makes several short runs on them. Each run combines generated states, takes some steps in any
+ * order, and ends its faults. The next one begins with whatever it has left.
  */
 import { LATEST_LEVEL, OLDEST_LEVEL } from "../../../engine/base/features.ts";
 import { ZERO_TIMESTAMP } from "../../../engine/base/timestamp.ts";

@@ -1,4 +1,7 @@
-/** MVCC and raw keys on the storage engine of two nodes, without Raft (docs/design/simulator.md#parts). */
+/**
+ * MVCC and raw keys on the storage engine of two nodes, without Raft
+ * (docs/design/simulator.md#parts).
+ */
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { seededDraws } from "../../base/decisions/decisions.ts";
 import { pickWeighted } from "../../base/random.ts";

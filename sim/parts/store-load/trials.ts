@@ -1,6 +1,7 @@
 /**
  * The part `store-load`: each step feeds a load and offers of PD to the load measurement of a copy
- * of one store. It must report the load, and split exactly where that pays (docs/design/placement.md#scheduling).
+ * of one store. It must report the load, and split exactly where that pays
+ * (docs/design/placement.md#scheduling).
  */
 import { EMPTY_KEY, Key } from "../../../engine/base/bytes.ts";
 import { LATEST_LEVEL } from "../../../engine/base/features.ts";

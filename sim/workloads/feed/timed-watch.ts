@@ -1,6 +1,7 @@
 /**
- * Rule 9 of docs/design/backups.md#the-change-feed: without faults, an event does not wait for a periodic
- * round. A client watches eight regions, commits to them in all modes, and times each event.
+ * Rule 9 of docs/design/backups.md#the-change-feed: without faults, an event does not wait for a
+ * periodic round. A client watches eight regions, commits to them in all modes, and times each
+ * event.
  */
 import { Key, prefixEnd } from "../../../engine/base/bytes.ts";
 import { below, chance, type Random } from "../../base/random.ts";

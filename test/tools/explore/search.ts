@@ -1,4 +1,7 @@
-/** Breadth-first enumeration of all states of a model (docs/design/simulator.md#exhaustive-exploration). */
+/**
+ * Breadth-first enumeration of all states of a model
+ * (docs/design/simulator.md#exhaustive-exploration).
+ */
 
 /** Describes a transition. It is called only for the trace of a violation. */
 export type Label = () => string;

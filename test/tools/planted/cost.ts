@@ -56,11 +56,16 @@ export const COST_BUGS: readonly PlantedBug[] = [
     find: "  else recheck(turn, replica);\n",
     replace: "",
   }),
-  waste("E08", "the deleted jobs of a queue wait with the other garbage of their region", "storage", {
-    file: "engine/store/gc/estimate.ts",
-    find: "isDeleted = complete && dropped === found;",
-    replace: "isDeleted = complete && dropped > found;",
-  }),
+  waste(
+    "E08",
+    "the deleted jobs of a queue wait with the other garbage of their region",
+    "storage",
+    {
+      file: "engine/store/gc/estimate.ts",
+      find: "isDeleted = complete && dropped === found;",
+      replace: "isDeleted = complete && dropped > found;",
+    },
+  ),
   waste("E09", "a scan that ends in its first slice records no empty range", "storage", {
     file: "engine/store/reads/empty-ranges.ts",
     find: '"done" && found.length === 0',

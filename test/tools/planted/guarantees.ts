@@ -42,11 +42,13 @@ export const GUARANTEE_BUGS: readonly PlantedBug[] = [
     "else if (write.place < limit) ready.push(write);",
     "else if (write.place < limit || ready.length > 0) ready.push(write);",
   ]),
-  bug("GU6", "a split by load separates the head of a queue from its tail", "placement", "store-load", [
-    "engine/store/load/histogram",
-    "isKept.fill(false, i, tail);",
-    "isKept.fill(true, i, tail);",
-  ]),
+  bug(
+    "GU6",
+    "a split by load separates the head of a queue from its tail",
+    "placement",
+    "store-load",
+    ["engine/store/load/histogram", "isKept.fill(false, i, tail);", "isKept.fill(true, i, tail);"],
+  ),
   bug("GU7", "PD offers splits to a store that is not saturated", "placement", "scheduler", [
     "engine/placement/schedule/schedulers/load-splits",
     "!stats.isSaturated || ",
@@ -62,11 +64,17 @@ export const GUARANTEE_BUGS: readonly PlantedBug[] = [
     'if (peerOn(info, store) === undefined) steps.push({ type: "add_learner", store });',
     'if (peerOn(info, store) === undefined && info.downPeers.length === 0) steps.push({ type: "add_learner", store });',
   ]),
-  bug("GU10", "PD's oracle follows an unconfirmed commit by more than a day", "placement", "scheduler", [
-    "engine/placement/recovery/old-copies",
-    "const MAX_UNCONFIRMED_MS = 24 * 3_600_000;",
-    "const MAX_UNCONFIRMED_MS = Infinity;",
-  ]),
+  bug(
+    "GU10",
+    "PD's oracle follows an unconfirmed commit by more than a day",
+    "placement",
+    "scheduler",
+    [
+      "engine/placement/recovery/old-copies",
+      "const MAX_UNCONFIRMED_MS = 24 * 3_600_000;",
+      "const MAX_UNCONFIRMED_MS = Infinity;",
+    ],
+  ),
   bug(
     "GU11",
     "a local read is served while PD is behind the store's commits",
@@ -132,16 +140,28 @@ export const GUARANTEE_BUGS: readonly PlantedBug[] = [
       "if (this.#added.slice(-1).some((last) => covers(last, { start: key, end: keyAfter(key) }))) this.#added.pop();\nthis.#log.push(key);",
     ],
   ),
-  bug("GU18", "a starting store skips the newer commits of a memtable", "placement", "raft-groups", [
-    "engine/store/timestamps/stored-commits",
-    "suffix >= newest) continue;",
-    "suffix <= newest) continue;",
-  ]),
-  bug("GU19", "the local reader returns the first part of a batch get", "requests", "direct-calls", [
-    "engine/store/local-reader",
-    'return hasMore && (call.method !== "KvScan" || pairs.length === 0)',
-    "return hasMore && pairs.length === 0",
-  ]),
+  bug(
+    "GU18",
+    "a starting store skips the newer commits of a memtable",
+    "placement",
+    "raft-groups",
+    [
+      "engine/store/timestamps/stored-commits",
+      "suffix >= newest) continue;",
+      "suffix <= newest) continue;",
+    ],
+  ),
+  bug(
+    "GU19",
+    "the local reader returns the first part of a batch get",
+    "requests",
+    "direct-calls",
+    [
+      "engine/store/local-reader",
+      'return hasMore && (call.method !== "KvScan" || pairs.length === 0)',
+      "return hasMore && pairs.length === 0",
+    ],
+  ),
   bug(
     "GU20",
     "a follower waits for its repair although its leader is silent",
@@ -158,9 +178,15 @@ export const GUARANTEE_BUGS: readonly PlantedBug[] = [
     "    count = outcomes.length;\n",
     "    count = outcomes.length;\n    break;\n",
   ]),
-  bug("GU22", "a region with a surplus voter keeps the one that is down", "placement", "scheduler", [
-    "engine/placement/schedule/checkers/full-stores",
-    "Number(isDown(info, a)) - Number(isDown(info, b))",
-    "Number(isDown(info, b)) - Number(isDown(info, a))",
-  ]),
+  bug(
+    "GU22",
+    "a region with a surplus voter keeps the one that is down",
+    "placement",
+    "scheduler",
+    [
+      "engine/placement/schedule/checkers/full-stores",
+      "Number(isDown(info, a)) - Number(isDown(info, b))",
+      "Number(isDown(info, b)) - Number(isDown(info, a))",
+    ],
+  ),
 ];

@@ -61,9 +61,9 @@ const catchers = [
 const timed = catchers.filter((name) => SCENARIOS.some((one) => one.name === name));
 const table = JSON.stringify(countsOf(timed), null, 2);
 const text = `/**
- * By scenario, the bugs and mutants of the engine that it has caught (docs/design/simulator.md#campaigns), and
- * ${DEFAULT_BATCH_WEIGHT} more if it is in the default batch. A campaign divides its time by these.
- * \`test/tools/planted/yields.ts\` counts them.
+ * By scenario, the bugs and mutants of the engine that it has caught
+ * (docs/design/simulator.md#campaigns), and ${DEFAULT_BATCH_WEIGHT} more if it is in the default
+ * batch. A campaign divides its time by these. \`test/tools/planted/yields.ts\` counts them.
  */
 export const YIELDS: Readonly<Record<string, number>> = ${table};
 `;

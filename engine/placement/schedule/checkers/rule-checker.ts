@@ -1,8 +1,8 @@
 /**
  * The rule checker, which plans every repair from the fit of a region's peers to its rules. In this
  * order it removes useless learners, corrects roles, adds missing peers, moves the leader, removes
- * orphans, improves isolation and makes room for learners. `docs/design/placement.md#scheduling` lists
- * what it guarantees.
+ * orphans, improves isolation and makes room for learners. `docs/design/placement.md#scheduling`
+ * lists what it guarantees.
  */
 import { Peer, PeerRole } from "../../../protocol/gen/metapb.ts";
 import { isLearner, isVoter } from "../../catalog/peer.ts";

@@ -1,8 +1,8 @@
 /**
  * Excision: a snapshot's tables replace all tables of its range in one version edit, and enter the
- * lowest levels (docs/design/regions.md#bulk-data). That needs tables that end at the range's borders.
- * While the snapshot is received, jobs therefore end their tables there, and compactions divide the
- * tables that cross them.
+ * lowest levels (docs/design/regions.md#bulk-data). That needs tables that end at the range's
+ * borders. While the snapshot is received, jobs therefore end their tables there, and compactions
+ * divide the tables that cross them.
  */
 import { EMPTY_KEY, type Key } from "../../../base/bytes.ts";
 import type { KeyRange } from "../../../base/range.ts";

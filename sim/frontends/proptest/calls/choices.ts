@@ -1,4 +1,7 @@
-/** Lists the faults that a request can have (docs/design/testing-programs.md#faults-at-a-programs-calls). */
+/**
+ * Lists the faults that a request can have
+ * (docs/design/testing-programs.md#faults-at-a-programs-calls).
+ */
 import type { PlannedFaultEvent } from "../../../base/decisions/schedule.ts";
 import type { RequestFault } from "../../../faults/requests.ts";
 import type { CallFaultName } from "../faults.ts";

@@ -1,5 +1,6 @@
 /**
- * Numbers a run's requests, and tells new work from repetitions (docs/design/testing-programs.md#faults-at-a-programs-calls).
+ * Numbers a run's requests, and tells new work from repetitions
+ * (docs/design/testing-programs.md#faults-at-a-programs-calls).
  */
 import type { Key } from "../../../../engine/base/bytes.ts";
 import type { Client, World } from "../../../kernel/world.ts";

@@ -1,7 +1,7 @@
 /**
- * A model of the keepalives between stores, for one region (docs/design/raft.md#hibernation). It calls
- * `engine/raft/quiescence.ts` and `engine/region/support.ts` where a store does. A response tells
- * whether the follower still hibernates, which stands for the store's list of withdrawals.
+ * A model of the keepalives between stores, for one region (docs/design/raft.md#hibernation). It
+ * calls `engine/raft/quiescence.ts` and `engine/region/support.ts` where a store does. A response
+ * tells whether the follower still hibernates, which stands for the store's list of withdrawals.
  */
 import * as idMap from "../../../../engine/base/id-map.ts";
 import type { PeerId } from "../../../../engine/base/ids.ts";
