@@ -58,6 +58,8 @@ export type { Swap };
 export class RawClient {
   readonly #cluster: Cluster;
   #lastTaskId = 0;
+  /** Whether TiKV's stores have `storage.enable-ttl`, which cannot change once they hold data. */
+  #tikvHasTtl: boolean | undefined;
   readonly #writes: OrderedWrites;
 
   /** `cluster` must be one of raw keys. */
@@ -194,12 +196,18 @@ export class RawClient {
   ttl(key: BytesLike, options: RawOptions = {}): Promise<number | undefined> {
     return this.#cluster.trace("ttl", key, async () => {
       const at = keyOf(key);
-      if (!this.#cluster.stores.areRutile && (await this.#isTikvWithoutTtl(at, options)))
-        return (await this.get(key, options)) === undefined ? undefined : 0;
-      const response = await this.#one(at, options, (context) => ({
-        method: "RawGetKeyTTL",
-        request: RawGetKeyTTLRequest.make({ context, key: at, cf: cfOf(options) }),
-      }));
+      const backoff = this.#backoff(options);
+      if (!this.#cluster.stores.areRutile && (await this.#isTikvWithoutTtl(backoff, at)))
+        return (await this.get(key, backoff.limit(options))) === undefined ? undefined : 0;
+      const response = await this.#cluster.send<"RawGetKeyTTL">(
+        backoff,
+        at,
+        REPEATABLE,
+        (context) => ({
+          method: "RawGetKeyTTL",
+          request: RawGetKeyTTLRequest.make({ context, key: at, cf: cfOf(options) }),
+        }),
+      );
       throwIfRefused(response.error);
       return response.notFound ? undefined : Number(response.ttl);
     });
@@ -256,15 +264,17 @@ export class RawClient {
   }
 
   /** `RawGetKeyTTL` ends the process of a TiKV store whose keys cannot expire. */
-  async #isTikvWithoutTtl(key: Key, options: RawOptions): Promise<boolean> {
+  async #isTikvWithoutTtl(backoff: Backoff, key: Key): Promise<boolean> {
     const cluster = this.#cluster;
-    const backoff = this.#backoff(options);
     if (cluster.placement.keyspaceName !== undefined) return false;
-    // The lookup of a store shows whose it is. The probe finds another one if that has been
-    // removed.
-    const address = await cluster.addressOf(backoff, (await cluster.locate(backoff, key)).route);
-    if (address !== undefined && !cluster.stores.areTikv) return false;
-    return !(await tikvHasTtl(cluster, backoff, key)) && cluster.stores.areTikv;
+    // The lookup of a store shows whether it is TiKV's.
+    while (
+      (await cluster.addressOf(backoff, (await cluster.locate(backoff, key)).route)) === undefined
+    )
+      await backoff.wait("region_miss", "the store was removed");
+    return (
+      cluster.stores.areTikv && !(this.#tikvHasTtl ??= await tikvHasTtl(cluster, backoff, key))
+    );
   }
 
   #one<M extends TikvCall["method"]>(

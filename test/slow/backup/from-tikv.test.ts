@@ -146,15 +146,45 @@ test("a raw export or import is refused if TiKV would drop expiry times", async 
   assert.match(await messageOf(expiring), /is TiKV.*without its expiry/);
 });
 
-test("the client sends no RawGetKeyTTL to a TiKV without storage.enable-ttl", async () => {
-  const ask = async (run: Run): Promise<unknown[]> => {
-    const cluster = run.connect("raw", undefined);
-    const client = new RawClient(cluster);
-    const ttls = ["session", "absent"].map((key) => client.ttl(key));
-    return [...(await Promise.all(ttls)), cluster.stores.areRutile];
+/** The TTLs of a key and of an absent one, and the calls that the stores got for them. */
+async function askTtls(run: Run, hidesFirstStore = false): Promise<unknown[]> {
+  await new RawClient(run.connect("raw", undefined)).put("lasting", "v");
+  const cluster = run.connect("raw", undefined);
+  const { transport } = cluster.ports;
+  const [ask, send] = [transport.pd.bind(transport), transport.tikv.bind(transport)];
+  const methods: string[] = [];
+  let hides = hidesFirstStore;
+  transport.pd = async (endpoint, call, options) => {
+    const answer = await ask(endpoint, call, options);
+    if (hides && answer.ok && answer.reply.method === "GetStore") {
+      const { response } = answer.reply;
+      Object.assign(response, { store: { ...response.store, address: "" } });
+      hides = false;
+    }
+    return answer;
   };
-  assert.equal(await new OlderPd().run(ask), [0, undefined, false]);
-  assert.equal(await source.run(ask), [0, undefined, true]);
+  transport.tikv = (address, call, options) => {
+    methods.push(call.method);
+    return send(address, call, options);
+  };
+  const client = new RawClient(cluster);
+  const ttls = [await client.ttl("lasting"), await client.ttl("absent")];
+  assert.is(hides, false);
+  return [...ttls, methods.join(" ")];
+}
+
+test("the client asks TiKV once whether keys can expire, and sends RawGetKeyTTL only then", async () => {
+  const pd = new OlderPd();
+  assert.equal(await pd.run(askTtls), [0, undefined, "KvBatchGet RawGet RawGet"]);
+  pd.hasTtl = true;
+  assert.equal(await pd.run(askTtls), [0, undefined, "KvBatchGet RawGetKeyTTL RawGetKeyTTL"]);
+});
+
+test("the client does not ask Rutile that, even if the first store has no address", async () => {
+  for (const hides of [false, true]) {
+    const asked = await source.run((run) => askTtls(run, hides));
+    assert.equal(asked, [0, undefined, "RawGetKeyTTL RawGetKeyTTL"]);
+  }
 });
 
 test("a keyspace of TiKV is refused without a claim about its API version", async () => {
