@@ -54,6 +54,12 @@ export type ModuleName = keyof typeof MODULES;
 export const moduleOf = (cli: string, name: ModuleName): URL =>
   new URL(MODULES[name][cli.endsWith("main.js") ? 0 : 1], pathToFileURL(cli));
 
+/** The paths in a built checkout that its command needs. */
+export const commandFilesIn = (checkout: string): readonly string[] =>
+  cliIn(checkout).endsWith("main.js")
+    ? ["dist/cli/main.js", "dist/bundle"]
+    : ["dist/runtime/cli.js", "dist/runtime/bundle"];
+
 export const CURRENT_CLI: string = cliIn(ROOT);
 
 /** The environment variable that may name a built checkout of the release. */

@@ -4,7 +4,14 @@ import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { LAST_RELEASE, releasedCli, RELEASES, resolveCommit } from "../../../bench/released.ts";
+import {
+  cliIn,
+  commandFilesIn,
+  LAST_RELEASE,
+  packagedCheckout,
+  RELEASES,
+  resolveCommit,
+} from "../../../bench/released.ts";
 import { skip, suite } from "../../harness.ts";
 import { DEPLOY } from "../../rig/cluster/deploy/definitions.ts";
 import { runIsolated } from "../../rig/cluster/namespaces/isolate.ts";
@@ -32,27 +39,26 @@ test("the variants without TLS serve", () => {
 });
 
 test("a machine's package is replaced only while its nodes are stopped", () => {
-  const released = releasedCli(LAST_RELEASE) ?? skip("the history lacks the last release");
+  const released = packagedCheckout(LAST_RELEASE) ?? skip("the history lacks the last release");
   const cwd = mkdtempSync(join(tmpdir(), "rutile-packages-"));
   const npm = (...args: string[]): string =>
     execFileSync("npm", [...args, "--loglevel=error", "--no-audit"], { cwd, encoding: "utf8" });
   /** Packs only the code that nodes and `ctl` run: the other files would triple the time. */
-  const install = (root: string, paths: readonly string[], prefix: string): string => {
+  const install = (root: string, prefix: string): string => {
     const copy = mkdtempSync(join(cwd, "source-"));
     const filter = (path: string): boolean => !/\.(ts|map|tsbuildinfo)$/.test(path);
-    for (const path of ["package.json", ...paths])
+    for (const path of ["package.json", ...commandFilesIn(root)])
       cpSync(join(root, path), join(copy, path), { recursive: true, filter });
     const file = join(cwd, npm("pack", "--ignore-scripts", copy).trim());
     npm("install", "--global", "--prefer-offline", "--prefix", join(cwd, prefix), file);
     return file;
   };
   try {
-    install(join(released, "../../.."), ["dist/runtime/cli.js", "dist/runtime/bundle"], "global");
+    install(released, "global");
     // The script has no network, so this puts the new package's dependencies into npm's cache.
-    const bundled = ["dist/cli/main.js", "dist/bundle"];
-    const newPackage = install(join(DEPLOY, ".."), bundled, "unused");
+    const newPackage = install(join(DEPLOY, ".."), "unused");
     const script = new URL("../../rig/cluster/deploy/systemd-update.js", import.meta.url);
-    const args = [join(cwd, "global"), released, newPackage];
+    const args = [join(cwd, "global"), cliIn(released), newPackage];
     assert.is(runIsolated(script, args, TIMEOUT_MS), `updated from ${LAST_RELEASE}\n`);
   } finally {
     rmSync(cwd, { recursive: true });

@@ -5,7 +5,12 @@ import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readFileSync, realpathSync } from "node:fs";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Release, releasedCli, RELEASES } from "../../../bench/released.ts";
+import {
+  commandFilesIn,
+  packagedCheckout,
+  type Release,
+  RELEASES,
+} from "../../../bench/released.ts";
 import { RUTILE_VERSION } from "../../../runtime/version.ts";
 import { read, ROOT } from "../docs/pages.ts";
 
@@ -62,19 +67,16 @@ function dependencies(): string[] {
 /** Packs this build, and the last release with another version. */
 export function buildPackages(directory: string): void {
   const release = Object.keys(RELEASES).findLast((one) => one !== RUTILE_VERSION) as Release;
-  const released = releasedCli(release);
+  const released = packagedCheckout(release);
   if (released === undefined) throw new Error(`the history lacks release ${release}`);
   mkdirSync(join(directory, "check"), { recursive: true });
-  pack(directory, "old.tgz", join(released, "../../.."));
+  pack(directory, "old.tgz", released);
   pack(directory, "new.tgz", ROOT);
 }
 
 /** Packs only the code, without dependencies, because each file is costly under emulation. */
 function pack(directory: string, file: string, checkout: string): void {
-  const files =
-    checkout === ROOT
-      ? ["dist/bundle", "dist/cli/main.js"]
-      : ["dist/runtime/bundle", "dist/runtime/cli.js"];
+  const files = commandFilesIn(checkout);
   const copy = join(directory, "package");
   rmSync(copy, { recursive: true, force: true });
   for (const path of files) cpSync(join(checkout, path), join(copy, path), { recursive: true });
