@@ -318,7 +318,8 @@ function isWholeCluster(
 
 function skippedPlacement(saved: PlacementState): RestoredPlacement {
   const what = describeCounts(countsOf(saved));
-  return { restored: NO_PLACEMENT, problems: what === "" ? [] : [`${what} (add --placement)`] };
+  const problem = `${what} (repeat the command with --resume --placement)`;
+  return { restored: NO_PLACEMENT, problems: what === "" ? [] : [problem] };
 }
 
 type Transfers = HostOptions & { readonly transfers: AbortController };

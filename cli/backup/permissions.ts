@@ -54,8 +54,10 @@ export async function restorePermissions(
   isWanted: boolean,
 ): Promise<RestoredPermissions> {
   const what = describePermissions(saved?.users.length ?? 0, saved?.roles.length ?? 0);
-  if (saved === undefined || !isWanted)
-    return { users: 0, roles: 0, problems: what === "" ? [] : [`${what} (add --permissions)`] };
+  if (saved === undefined || !isWanted) {
+    const problem = `${what} (repeat the command with --resume --permissions)`;
+    return { users: 0, roles: 0, problems: what === "" ? [] : [problem] };
+  }
   const problems: string[] = [];
   const change = (body: ChangeJson): Promise<unknown> => pd.http(PATH, body);
   const roles = await restoreItems(saved.roles, problems, {

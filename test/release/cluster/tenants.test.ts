@@ -144,7 +144,10 @@ test("a restore adds users and roles on request, but no user for a role that dif
   );
   const restore = (flags: string): Promise<Ran> =>
     playground.run("admin", `restore saved ${flags}`);
-  assert.match((await restore("--add-prefix 1/")).text, "4 users and 4 roles (add --permissions)");
+  assert.match(
+    (await restore("--add-prefix 1/")).text,
+    "4 users and 4 roles (repeat the command with --resume --permissions)",
+  );
   const { status, text } = await restore("--add-prefix 2/ --permissions");
   assert.match(text, /role bob-role \(it differs.*user bob \(it needs the role bob-role\)/s);
   assert.is(status, 4);
