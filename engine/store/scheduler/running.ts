@@ -31,10 +31,11 @@ export function endWith(turn: SchedulerTurn, running: Running, error: RegionErro
 
 /** Answers the command and releases its latches. */
 export function end(turn: SchedulerTurn, running: Running, answer: TikvReply): void {
-  assert(runningOf(turn.scheduler, running.ticket) !== undefined, "a write ends once");
   if (running.operations.length === 0) forgetLocks(turn, running.memoryLocks);
   if (!running.answered) reply(turn, running.ticket, answer);
+  const { size } = turn.scheduler.running;
   turn.scheduler.running = idMap.remove(turn.scheduler.running, running.ticket);
+  assert(turn.scheduler.running.size === size - 1, "a write ends once");
   free(turn, running);
   endDeletion(turn, running.ticket);
 }

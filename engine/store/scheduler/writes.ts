@@ -108,8 +108,9 @@ export function onMvccWrite(
     from: undefined,
     skipped: undefined,
   };
-  assert(runningOf(turn.scheduler, ticket) === undefined, "a ticket names one write");
+  const { size } = turn.scheduler.running;
   setRunning(turn, running);
+  assert(turn.scheduler.running.size === size + 1, "a ticket names one write");
   if (running.chunk === undefined) confirm(turn, running);
   else if (acquireLatches(turn, ticket, running.chunk.keys)) confirm(turn, running);
 }
