@@ -4,7 +4,12 @@
  * not, and TiKV serves reads below it. So a reader of TiKV also calls `requireKept`.
  */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
-import * as pdpb from "../../../engine/protocol/gen/pdpb.ts";
+import {
+  DeleteGCBarrierRequest,
+  ErrorType,
+  SetGCBarrierRequest,
+  UpdateServiceGCSafePointRequest,
+} from "../../../engine/protocol/gen/pdpb.ts";
 import { UNIMPLEMENTED } from "../../../engine/protocol/status.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { BARRIER_TOO_OLD } from "../calls/error-texts.ts";
@@ -31,7 +36,7 @@ export async function setBarrier(
   };
   const attempt = await placement.attempt(backoff, "SetGCBarrier", (header) => ({
     method: "SetGCBarrier",
-    request: pdpb.SetGCBarrierRequest.make({ header, ...fields }),
+    request: SetGCBarrierRequest.make({ header, ...fields }),
   }));
   return isUnknownCall(attempt) ? setServiceSafePoint(placement, backoff, barrier) : attempt;
 }
@@ -45,7 +50,7 @@ export async function deleteBarrier(
   const fields = { barrierId: id, keyspaceScope: await placement.gcScope(backoff) };
   const attempt = await placement.attempt(backoff, "DeleteGCBarrier", (header) => ({
     method: "DeleteGCBarrier",
-    request: pdpb.DeleteGCBarrierRequest.make({ header, ...fields }),
+    request: DeleteGCBarrierRequest.make({ header, ...fields }),
   }));
   const expired = { id, timestamp: 0n, ttlSeconds: 0 };
   return isUnknownCall(attempt) ? setServiceSafePoint(placement, backoff, expired) : attempt;
@@ -79,9 +84,9 @@ async function setServiceSafePoint(
   };
   const attempt = await placement.attempt(backoff, "UpdateServiceGCSafePoint", (header) => ({
     method: "UpdateServiceGCSafePoint",
-    request: pdpb.UpdateServiceGCSafePointRequest.make({ header, ...fields }),
+    request: UpdateServiceGCSafePointRequest.make({ header, ...fields }),
   }));
   if (!attempt.ok || ttlSeconds === 0 || attempt.response.minSafePoint <= timestamp) return attempt;
   const problem = `${BARRIER_TOO_OLD}: timestamp ${timestamp} is below the GC safe point ${attempt.response.minSafePoint}`;
-  return { ok: false, problem, code: 0, type: pdpb.ErrorType.UNKNOWN };
+  return { ok: false, problem, code: 0, type: ErrorType.UNKNOWN };
 }
