@@ -177,7 +177,9 @@ test("a node loads neither the operator's tools nor the simulator", async () => 
   const toolsLoadedBy = async (command: string): Promise<readonly string[]> =>
     (await loadedBy(0, command, "--help")).filter(
       (path) =>
-        !/^(bundle|engine|runtime|client|backup|server|cli\/(main|common|server))\b/.test(path),
+        !/^(bundle|engine|runtime|client|backup|server|cli\/(main|common|server))\b/.test(path) &&
+        // The bundle has these two in chunks that nodes share with the embedded mode.
+        !["embedded/real-timers.ts", "embedded/directory.ts"].includes(path),
     );
   for (const command of ["pd-server", "tikv-server"])
     assert.equal(await toolsLoadedBy(command), []);

@@ -81,7 +81,7 @@ test("a client whose mocked method has been restored is no wrapper", () =>
   }));
 
 test("the internal interface names a release that is not older than the package", () => {
-  const { version } = createRequire(import.meta.url)("../../../package.json");
+  const { version } = createRequire(import.meta.url)("../../../../package.json");
   const release = INTERNALS.description!.split("/")[1]!;
   assert.ok(`${release}.999`.localeCompare(version, "en", { numeric: true }) > 0);
 });

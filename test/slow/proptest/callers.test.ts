@@ -15,7 +15,7 @@ test("a call's source is found behind many frames that are not the user's", () =
   let capture: () => unknown = captureStack;
   for (let i = 0; i < 14; i++) capture = Array.prototype.flatMap.bind([0], capture);
   const [stack] = capture() as [Error];
-  assert.match(String(sourceOf(stack)), /test.simulation/);
+  assert.match(String(sourceOf(stack)), /test.slow.proptest.callers/);
 });
 
 test.run();

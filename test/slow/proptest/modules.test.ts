@@ -111,7 +111,7 @@ test("the option shared replaces a module for import and require, but not once i
 
 test("a specifier is relative to the calling file, and wrong arguments are refused", async () => {
   const { value: kept } = await simulate(async ({ load }) => {
-    assert.ok("checkout" in (await load<object>("./guide/fixed.js")));
+    assert.ok("checkout" in (await load<object>("../../rig/proptest/guide/fixed.js")));
     assert.match(await load<string>(5 as never).catch(String), "takes a specifier");
     assert.match(
       await load<string>(COUNTERS, { shared: ["a"] as never }).catch(String),
