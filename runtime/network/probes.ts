@@ -20,8 +20,7 @@ export function createProbe(tls: NodeTls | undefined): Probe {
   };
   return (address, maxAgeMs, done) => {
     if (performance.now() < (acceptedMs.get(address) ?? -Infinity) + maxAgeMs) return done(true);
-    attempts.getOrInsertComputed(address, () => attempt(address));
-    return void attempts.get(address)!.then(done);
+    return void attempts.getOrInsertComputed(address, () => attempt(address)).then(done);
   };
 }
 

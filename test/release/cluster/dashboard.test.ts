@@ -152,7 +152,7 @@ test("a hot key is named, also after the placement leader has changed", async ()
     await shows(page, "#members", `${next} leader`);
     await namesHot("counter/other");
   } finally {
-    await close();
+    close();
   }
 });
 

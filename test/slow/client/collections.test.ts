@@ -6,13 +6,7 @@ import { keyFromBytes } from "../../../engine/base/bytes.ts";
 import { keyText } from "../../../client/core/bytes.ts";
 import { codecs, collection, type Transaction } from "../../../client/index.ts";
 import { suite } from "../../harness.ts";
-import {
-  EXACT,
-  failure,
-  idsOf,
-  MODES,
-  releases,
-} from "../../rig/client/collection-support.ts";
+import { EXACT, failure, idsOf, MODES, releases } from "../../rig/client/collection-support.ts";
 import { SimulatedCluster } from "../../rig/client/simulated.ts";
 
 const test = suite("client: collections");
