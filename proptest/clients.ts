@@ -5,10 +5,10 @@ import { TxnClient } from "../client/core/txn/txn-client.ts";
 import { clientOfCaller, share } from "../client/node/override.ts";
 import { observer } from "../client/node/tracing.ts";
 import type { Caller } from "../sim/frontends/proptest/calls/targets.ts";
-import type { SimulatedProcess } from "../sim/frontends/proptest/process.ts";
 import { lifeOf } from "../sim/frontends/proptest/supervisor.ts";
 import { callPath } from "./callers.ts";
 import { inside, withContext } from "./context.ts";
+import type { SimulatedProcess } from "../sim/frontends/proptest/first-process.ts";
 
 type Methods = Record<string, (...args: unknown[]) => unknown>;
 

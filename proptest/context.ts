@@ -6,15 +6,12 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { Ports } from "../client/core/ports.ts";
 import { overrideHost } from "../client/node/override.ts";
 import { backUpToNowhere } from "../embedded/backup.ts";
-import {
-  type ConnectedProcess,
-  CONNECTION,
-  type SimulatedProcess,
-} from "../sim/frontends/proptest/process.ts";
+import { type ConnectedProcess, CONNECTION } from "../sim/frontends/proptest/process.ts";
 import { lifeOf } from "../sim/frontends/proptest/supervisor.ts";
 import type { Asked } from "./ambience.ts";
 import type { CallStack } from "./callers.ts";
 import { databaseKeys } from "./database-keys.ts";
+import type { SimulatedProcess } from "../sim/frontends/proptest/first-process.ts";
 
 export interface Inside {
   /** The simulated process that runs the code. */

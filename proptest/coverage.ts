@@ -1,6 +1,6 @@
 /** Adds up what the runs of a test have reached, so that a test that passes says what it missed. */
 import { counted } from "../sim/base/labels.ts";
-import type { Reached } from "../sim/frontends/proptest/calls/outcomes.ts";
+import type { Reached } from "../sim/frontends/proptest/calls/reached.ts";
 
 /** Mutable. The maps count runs. */
 interface Totals {

@@ -8,7 +8,6 @@ import {
   type CallFaultName,
   isCallFault,
 } from "../sim/frontends/proptest/faults.ts";
-import type { Simulation } from "../sim/frontends/proptest/simulation.ts";
 import { createDecisionLog } from "../sim/base/decisions/decision-log.ts";
 import { Coverage } from "./coverage.ts";
 import { SimulationError, withRemark } from "./error.ts";
@@ -17,6 +16,7 @@ import { isSkip } from "./skips.ts";
 import { asResult } from "./results.ts";
 import { OPTION_NAMES, simulateOnce, type SimulationOptions } from "./simulate.ts";
 import { refuseNullOptions, refuseUnknownOptions } from "./option-checks.ts";
+import type { Simulation } from "../sim/frontends/proptest/first-process.ts";
 
 /** As for `simulate`, but the defaults are one store, one member and the usual settings. */
 export interface EachFaultOptions extends Omit<SimulationOptions, "faults" | "schedule"> {

@@ -20,17 +20,15 @@ import { callMock } from "./mocked-fetch.ts";
 import { createLoad, disposeModules } from "./modules/load.ts";
 import { refuseUnknownOptions } from "./option-checks.ts";
 import { type Steps, Turns } from "./outside.ts";
-import type { SimulatedProcess } from "../sim/frontends/proptest/process.ts";
-import type { Simulation, Watch } from "../sim/frontends/proptest/simulation.ts";
+import type { Watch } from "../sim/frontends/proptest/simulation.ts";
 import { lifeOf } from "../sim/frontends/proptest/supervisor.ts";
 import { watchListeners } from "./process-listeners.ts";
 import { keepRealProcess, trapRealProcess } from "./real-process.ts";
 import { errorText, messageOf } from "./report/text.ts";
 import { trapUncaughtErrors } from "./uncaught.ts";
 import { simulated } from "./virtual.ts";
-
-/** Whether real clocks, timers and randomness throw or are simulated. */
-export type Ambient = "refuse" | "simulate";
+import type { SimulatedProcess, Simulation } from "../sim/frontends/proptest/first-process.ts";
+import { type Ambient, NondeterminismError } from "./nondeterminism.ts";
 
 /** The deterministic alternatives. */
 const HINTS: Readonly<Record<Exclude<Matter, "clearing">, string>> = {
@@ -46,11 +44,6 @@ const MOCK =
 const KEPT_PROMISE =
   "If a module keeps a promise, a crash in this or an earlier run may have left it pending. Await it in setup. With load(), each process has its own modules.";
 const REAL = "the real world is not part of the simulation";
-
-/** Simulated code used a source of nondeterminism. */
-export class NondeterminismError extends Error {
-  override readonly name = "NondeterminismError";
-}
 
 /** The active guards. */
 const guards = new Set<Guard>();

@@ -11,7 +11,6 @@ export type {
   ScenarioContext,
   ScenarioDefinition,
 } from "../sim/frontends/custom/definition.ts";
-export { NondeterminismError } from "./guard.ts";
 export { ClientError } from "../client/core/errors.ts";
 export { collection } from "../client/collections/collection.ts";
 export { codecs, subspace } from "../client/typed/index.ts";
@@ -23,11 +22,18 @@ export {
   type FaultName,
 } from "../sim/frontends/proptest/faults.ts";
 export type { Schedule } from "../sim/base/decisions/schedule.ts";
-export type { Held, History } from "../sim/frontends/proptest/history.ts";
-export type { LoadOptions, SimulatedProcess } from "../sim/frontends/proptest/process.ts";
-export type { Simulation, StartProcess } from "../sim/frontends/proptest/simulation.ts";
-export type { ProcessOptions, RunningProcess } from "../sim/frontends/proptest/supervisor.ts";
 export { simulate, type SimulationOptions, type SimulationResult } from "./simulate.ts";
 export { type EachFaultOptions, type EachFaultResult, simulateEachFault } from "./each-fault.ts";
 export { SimulationError } from "./error.ts";
 export { Coverage } from "./coverage.ts";
+export type {
+  LoadOptions,
+  SimulatedProcess,
+  ProcessOptions,
+  RunningProcess,
+  Held,
+  History,
+  Simulation,
+  StartProcess,
+} from "../sim/frontends/proptest/first-process.ts";
+export { NondeterminismError } from "./nondeterminism.ts";

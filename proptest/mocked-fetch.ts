@@ -1,12 +1,9 @@
 /** Calls a test's replacement of `fetch`, after a pause if the process has one there. */
 import { types } from "node:util";
-import {
-  type ConnectedProcess,
-  CONNECTION,
-  type SimulatedProcess,
-} from "../sim/frontends/proptest/process.ts";
+import { type ConnectedProcess, CONNECTION } from "../sim/frontends/proptest/process.ts";
 import type { Callable } from "./ambience.ts";
 import { inside, withContext } from "./context.ts";
+import type { SimulatedProcess } from "../sim/frontends/proptest/first-process.ts";
 
 export function callMock(process: SimulatedProcess, mock: Callable, args: unknown[]): unknown {
   const call = (given: unknown[]): unknown =>

@@ -13,7 +13,6 @@ import {
 import {
   type End,
   runSimulation,
-  type Simulation,
   type SimulationRun,
   storyOf,
 } from "../sim/frontends/proptest/simulation.ts";
@@ -22,7 +21,7 @@ import { caller, notingSources } from "./clients.ts";
 import { SimulationError } from "./error.ts";
 import { noteOutcome, rerun, type Run, shrunk } from "./reruns.ts";
 import { writePicture } from "./pages/picture.ts";
-import { type Ambient, Guard } from "./guard.ts";
+import { Guard } from "./guard.ts";
 import type { Target } from "../sim/frontends/proptest/calls/choices.ts";
 import { addRun, Coverage } from "./coverage.ts";
 import { beginRun } from "./progress.ts";
@@ -38,6 +37,8 @@ import { displayName } from "../sim/base/labels.ts";
 import type { CoprocessorPlugin } from "../client/core/raw/plugin-types.ts";
 import { validatePlugin } from "../server/plugins/validate.ts";
 import { kindNote } from "../sim/checkers/check-kinds.ts";
+import type { Simulation } from "../sim/frontends/proptest/first-process.ts";
+import type { Ambient } from "./nondeterminism.ts";
 
 export interface SimulationOptions extends Options {
   /** Runs in the first process before faults start, to load initial data. */

@@ -2,8 +2,8 @@
  * Prints what a passing property never reached, if the test has no `Coverage` of its own.
  * fast-check tells only a plugin that a property has ended. Without one, the line comes at exit.
  */
-import type { Reached } from "../sim/frontends/proptest/calls/outcomes.ts";
 import { addRun, Coverage, summaryOf } from "./coverage.ts";
+import type { Reached } from "../sim/frontends/proptest/calls/reached.ts";
 
 /** One call of `arbitraryScenario`. */
 export interface Source {

@@ -1,6 +1,6 @@
 /** Virtual clocks, timers and randomness with Node's API, for libraries that call them directly. */
-import type { SimulatedProcess } from "../sim/frontends/proptest/process.ts";
 import type { Callable } from "./ambience.ts";
+import type { SimulatedProcess } from "../sim/frontends/proptest/first-process.ts";
 
 /** The virtual replacement of an intercepted call, if any. */
 export const simulated = (name: string, process: SimulatedProcess): Callable | undefined =>

@@ -1,15 +1,11 @@
 /** A process's `load()`: checks its arguments, and chooses the process whose modules it uses. */
-import {
-  type ConnectedProcess,
-  CONNECTION,
-  type LoadOptions,
-  type SimulatedProcess,
-} from "../../sim/frontends/proptest/process.ts";
+import { type ConnectedProcess, CONNECTION } from "../../sim/frontends/proptest/process.ts";
 import { lifeOf } from "../../sim/frontends/proptest/supervisor.ts";
 import { fileOfCaller } from "../callers.ts";
 import { type Inside, inside, unlessCrashed } from "../context.ts";
 import { refuseNullOptions, refuseUnknownOptions } from "../option-checks.ts";
 import { ModuleRegistry } from "./registry.ts";
+import type { LoadOptions, SimulatedProcess } from "../../sim/frontends/proptest/first-process.ts";
 
 /** By simulation, and then by connection, which a process gets anew at each start. */
 const registries = new WeakMap<object, Map<object, ModuleRegistry>>();

@@ -1,37 +1,11 @@
 /**
- * A fault at one request of a user's program, as schedules store it. The request triggers it,
- * whatever the time, and `frontends/proptest/calls/` carries it out.
+ * Defines the fault at one request of a user's program. The request triggers it, whatever the time,
+ * and `frontends/proptest/calls/` carries it out.
  */
 import type { StoredFaultEvent } from "../base/decisions/schedule.ts";
 import { seconds } from "../base/trace/trace.ts";
 import { lasting, type TimedFault } from "./definition.ts";
-
-export interface RequestFault {
-  readonly type: "at_request";
-  readonly client: string;
-  /** The kind of the request and the tables of its keys, such as `prewrite order,stock`. */
-  readonly site: string;
-  /** Counts the client's requests of this site, from 1 and across restarts. */
-  readonly number: number;
-  /** The request in words. */
-  readonly request: string;
-  readonly action: "cut" | "late" | "split" | "crash" | "pause" | "collect" | "hold";
-  /** Before the request leaves, before its answer arrives, or after the code has handled that. */
-  readonly moment: "request" | "answer" | "after";
-  /** What ends the fault before its time is up. */
-  readonly until: keyof typeof CONDITIONS;
-}
-
-const CONDITIONS = {
-  time: "",
-  failure: "its call fails",
-  failures: "two of its calls have failed",
-  read: "another call has read",
-  write: "another call has written",
-  table: "another call has written a related key",
-  key: "another call has written one of its keys",
-  rival: "another call competes with it",
-} as const;
+import { type RequestFault, CONDITIONS } from "./request-fault.ts";
 
 export const isRequestFault = (event: StoredFaultEvent): event is RequestFault =>
   event.type === "at_request";

@@ -1,7 +1,7 @@
 /** The public shape of a scenario file. See docs/simulate/scenarios.md. */
 import type { FaultName } from "../proptest/faults.ts";
-import type { SimulatedProcess } from "../proptest/process.ts";
 import type { CoprocessorPlugin } from "../../../client/core/raw/plugin-types.ts";
+import type { SimulatedProcess } from "../proptest/first-process.ts";
 
 /** Virtual time with a unit: `"250ms"`, `"2s"`, `"1.5m"`, `"1h"`. */
 export type Duration = `${number}${"ms" | "s" | "m" | "h"}`;

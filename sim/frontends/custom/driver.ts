@@ -18,7 +18,7 @@ import type { Random } from "../../base/random.ts";
 import type { WorkloadDriver } from "../../runs/scenario.ts";
 import { conclude } from "../proptest/ending.ts";
 import { RECOVERY_MS } from "../proptest/options.ts";
-import { processOf, type SimulatedProcess } from "../proptest/process.ts";
+import { processOf } from "../proptest/process.ts";
 import type { Watch } from "../proptest/simulation.ts";
 import { activeRecorder } from "../../runs/timeline/recorder.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
@@ -28,6 +28,7 @@ import { EVERYBODY } from "../../cluster/left-out.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import { convergenceGoal } from "../../checkers/convergence.ts";
 import type { NotedOperation } from "../../runs/timeline/transactions.ts";
+import type { SimulatedProcess } from "../proptest/first-process.ts";
 
 interface NamedFunction {
   readonly name: string;

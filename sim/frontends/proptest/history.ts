@@ -8,33 +8,7 @@ import { checkKey } from "../../checkers/linearizability.ts";
 import type { World } from "../../kernel/world.ts";
 import { seconds } from "../../base/trace/trace.ts";
 import { emptyHistory, invoke, type Record } from "../../checkers/history.ts";
-
-/** A value of your service. Values are compared with `===`, and undefined means absent. */
-export type Held = string | number | bigint | boolean;
-
-/**
- * Records operations for `check`. Each method runs `act` and returns its result. If `act` rejects,
- * a write may or may not have happened, and a read is ignored.
- */
-export interface History<V extends Held = string> {
-  /** Records a read of `key`. `who` names the caller in reports. */
-  read(who: string, key: string, act: () => Promise<V | undefined>): Promise<V | undefined>;
-  /** Records a write of `value`, or a delete if it is undefined. */
-  write<T>(who: string, key: string, value: V | undefined, act: () => Promise<T>): Promise<T>;
-  /** Records a compare-and-swap from `expected` to `value`. `act` returns whether it succeeded. */
-  swap(
-    who: string,
-    key: string,
-    expected: V | undefined,
-    value: V | undefined,
-    act: () => Promise<boolean>,
-  ): Promise<boolean>;
-  /**
-   * Throws if the history is not linearizable, and names the operations that contradict each other.
-   * It assumes that no key had a value at the start.
-   */
-  check(): void;
-}
+import type { Held, History } from "./first-process.ts";
 
 export function historyOf<V extends Held>(world: World): History<V> {
   const history = emptyHistory();

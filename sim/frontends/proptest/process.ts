@@ -3,7 +3,7 @@
  * clients, which learn by themselves where regions are.
  */
 import { Backoff } from "../../../client/core/calls/backoff.ts";
-import { type BytesLike, keyOf } from "../../../client/core/bytes.ts";
+import { keyOf } from "../../../client/core/bytes.ts";
 import { Cluster } from "../../../client/core/routing/cluster.ts";
 import type { Answer, Observer, Ports } from "../../../client/core/ports.ts";
 import { RawClient } from "../../../client/core/raw/raw-client.ts";
@@ -23,53 +23,7 @@ import { CLIENT_CREATED, tellEvent, tellLost } from "./story.ts";
 import { emit } from "../../kernel/run-state.ts";
 import { firstKeyspace } from "../../cluster/keyspaces.ts";
 import { endpointsOf, memberAt } from "../../kernel/endpoints.ts";
-
-export interface SimulatedProcess {
-  /** `process 1`, `process 2`, …: its name in the log of the run. */
-  readonly name: string;
-  /** A raw client. It does not see the keys of `txn`. */
-  readonly raw: RawClient;
-  readonly txn: TxnClient;
-  /** New clients for one of the keyspaces that the option `keyspace` names. */
-  readonly keyspace: (name: string) => Pick<SimulatedProcess, "raw" | "txn">;
-  /**
-   * The wall clock of its machine, as `Date.now()`: whole milliseconds since 1970. The fault
-   * `clocks` makes it run wrong, jump and stand still, for each process by itself.
-   */
-  readonly nowMs: () => number;
-  /** A clock of its machine that never jumps or goes back, in whole milliseconds from any start. */
-  readonly monotonicMs: () => number;
-  /**
-   * Sleeps in virtual time. It counts against `limitMs`. While all processes sleep for 20 s or
-   * more, most of that time is skipped. It treats a negative or invalid `ms` as `setTimeout` does.
-   */
-  readonly sleep: (ms: number) => Promise<void>;
-  /** Uniform in [0, 1), from the seed and the process's name alone. */
-  readonly random: () => number;
-  /** An integer in [0, count), by `random`. */
-  readonly below: (count: number) => number;
-  /**
-   * Splits a region at the transactional key `key`, so that the keys on its two sides are in
-   * different regions. Rejects with a `ClientError` if that fails.
-   */
-  readonly split: (key: BytesLike) => Promise<void>;
-  /**
-   * Like `import()`, but the process gets its own copy of the module and of all that it imports,
-   * and a new one after a restart. For types, pass `typeof import(…)` as `Exports`.
-   */
-  readonly load: <Exports = AnyExports>(
-    specifier: string | { readonly href: string },
-    options?: LoadOptions,
-  ) => Promise<Exports>;
-}
-
-// oxlint-disable-next-line typescript/no-explicit-any
-type AnyExports = any;
-
-export interface LoadOptions {
-  /** By specifier, the exports that the process uses in place of its own copy of a module. */
-  readonly shared?: Readonly<Record<string, object>> | undefined;
-}
+import type { SimulatedProcess } from "./first-process.ts";
 
 /** The key under which a `SimulatedProcess` has its `Connection`. Users do not see it. */
 export const CONNECTION: unique symbol = Symbol("connection");

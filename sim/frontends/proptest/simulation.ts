@@ -16,7 +16,7 @@ import { limitBursts } from "./bursts.ts";
 import { conclude, type Reviewer } from "./ending.ts";
 import { callFaults } from "./calls/call-faults.ts";
 import type { Target } from "./calls/choices.ts";
-import { type Reached, reachedIn } from "./calls/outcomes.ts";
+import { reachedIn } from "./calls/outcomes.ts";
 import type { Caller } from "./calls/targets.ts";
 import { Course, STEP_US } from "./course.ts";
 import type { Simulation } from "./first-process.ts";
@@ -29,8 +29,7 @@ import { nameStoresIn } from "./store-names.ts";
 import { installPlugins, type Plugins } from "../../kernel/machines/plugins.ts";
 import { useKeyspaces } from "../../cluster/keyspaces.ts";
 import type { Violation } from "../../kernel/violation.ts";
-
-export type { Simulation, StartProcess } from "./first-process.ts";
+import type { Reached } from "./calls/reached.ts";
 
 /** Checks that the code uses only simulated resources. */
 export interface Watch {

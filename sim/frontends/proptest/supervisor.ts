@@ -5,22 +5,9 @@
 import { clockOf } from "../../clock/clock.ts";
 import type { Client, Guest, World } from "../../kernel/world.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
-import { processOf, type Seat, type SimulatedProcess } from "./process.ts";
+import { processOf, type Seat } from "./process.ts";
 import type { Observer } from "../../../client/core/ports.ts";
-
-export interface ProcessOptions {
-  /**
-   * Runs `body` again, with new clients, each time that the process has crashed or was killed.
-   * Variables outside `body` survive the crash, although a real process would lose them.
-   */
-  readonly restart?: boolean | undefined;
-}
-
-/** The result of a process's `body`, and a way to end the process. */
-export interface RunningProcess<T> extends Promise<T> {
-  /** Ends it at once, whatever it is about to do, as `kill -9` does. */
-  readonly kill: () => void;
-}
+import type { SimulatedProcess, ProcessOptions, RunningProcess } from "./first-process.ts";
 
 /** Mutable: a process from one start until its crash. */
 export interface Life {

@@ -3,9 +3,9 @@
  * (docs/design/testing-programs.md#faults-at-a-programs-calls).
  */
 import type { PlannedFaultEvent } from "../../../base/decisions/schedule.ts";
-import type { RequestFault } from "../../../faults/requests.ts";
 import type { CallFaultName } from "../faults.ts";
 import { describeRequest, isWrite, type Request } from "./requests.ts";
+import type { RequestFault } from "../../../faults/request-fault.ts";
 
 /** A request that a process is about to send. */
 export interface Target extends Pick<RequestFault, "client" | "site" | "number"> {

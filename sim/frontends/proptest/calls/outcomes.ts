@@ -3,15 +3,7 @@ import { ClientError, type FailureReason } from "../../../../client/core/errors.
 import type { Observer } from "../../../../client/core/ports.ts";
 import { type PerRun, perRun } from "../../../kernel/run-state.ts";
 import type { ProcessFaults } from "./process-faults.ts";
-
-/** Mutable. Each map says whether the run has reached what it could have reached. */
-export interface Reached {
-  /** Such as `commit: undetermined`. */
-  readonly outcomes: Map<string, boolean>;
-  readonly conditions: Map<string, boolean>;
-  /** False during `setup` and after `heal`, when no fault can strike a call. */
-  countsCalls: boolean;
-}
+import type { Reached } from "./reached.ts";
 
 export const reachedIn: PerRun<Reached> = perRun(() => ({
   outcomes: new Map(),
