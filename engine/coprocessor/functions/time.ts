@@ -83,8 +83,10 @@ export const TIME_FUNCTIONS: Signatures = {
     const readMode = argument(call, 1, "int");
     return (columns, row) => {
       const time = readTime(columns, row);
-      const mode = Number(remainderOfInts(readMode(columns, row) ?? 0, 8));
-      return time && week(call.context, time, mode & 7);
+      const mode = readMode(columns, row);
+      // MySQL takes NULL for mode 0, but TiDB and TiKV do not.
+      if (time === null || mode === null) return null;
+      return week(call.context, time, Number(remainderOfInts(mode, 8)) & 7);
     };
   }),
 

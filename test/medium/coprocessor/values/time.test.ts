@@ -141,6 +141,7 @@ test("the current time is that of the request", () => {
 test("weeks follow all eight modes", () => {
   for (const [mode, week] of [1, 0, 1, 53, 1, 0, 1, 52].entries())
     check("WeekWithMode", [date("2021-01-03"), mode], String(week));
+  check("WeekWithMode", [date("2021-01-03"), null], "NULL");
   check(
     "DateFormatSig",
     [datetime("2024-12-31 00:05:06"), "%x-%v %a %D %b %j %r %%"],
