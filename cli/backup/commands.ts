@@ -45,6 +45,7 @@ import {
   describePermissions,
   readPermissions,
   restorePermissions,
+  skippedPermissions,
   wouldBeOpen,
 } from "./permissions.ts";
 import {
@@ -235,8 +236,14 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
     if (pd === undefined)
       return { ...loaded, restored: NO_PLACEMENT, access: { users: 0, roles: 0, problems: [] } };
     const saved = file ?? NO_PLACEMENT;
-    const placement = hasEtcdKeys ? await restorePlacement(pd, saved) : skippedPlacement(saved);
-    const access = await restorePermissions(pd, file?.permissions, flags.permissions === true);
+    const remedy = (flag: string): string => remedyOf(flag, flags, loaded);
+    const placement = hasEtcdKeys
+      ? await restorePlacement(pd, saved)
+      : skippedPlacement(saved, remedy("--placement"));
+    const access =
+      flags.permissions === true
+        ? await restorePermissions(pd, file?.permissions)
+        : skippedPermissions(file?.permissions, remedy("--permissions"));
     await endRestore(pd, targets);
     return { ...loaded, ...placement, access };
   });
@@ -316,10 +323,20 @@ function isWholeCluster(
   return isOfWholeCluster(backup) && range === undefined && addPrefix === "" && hasAllKeyspaces;
 }
 
-function skippedPlacement(saved: PlacementState): RestoredPlacement {
+/** How to get what only `flag` restores. A repeated `--replace` would undo the writes since. */
+function remedyOf(
+  flag: string,
+  { replace }: RestoreFlags,
+  { isFromLog, timestamp }: { readonly isFromLog: boolean; readonly timestamp: bigint },
+): string {
+  if (replace === true) return `${flag} was not given`;
+  const at = isFromLog ? ` --at ${timestamp}` : "";
+  return `before clients write, repeat the command with --resume ${flag}${at}`;
+}
+
+function skippedPlacement(saved: PlacementState, remedy: string): RestoredPlacement {
   const what = describeCounts(countsOf(saved));
-  const problem = `${what} (repeat the command with --resume --placement)`;
-  return { restored: NO_PLACEMENT, problems: what === "" ? [] : [problem] };
+  return { restored: NO_PLACEMENT, problems: what === "" ? [] : [`${what} (${remedy})`] };
 }
 
 type Transfers = HostOptions & { readonly transfers: AbortController };

@@ -48,16 +48,19 @@ export const wouldBeOpen = async (
   saved: SavedPermissions | undefined,
 ): Promise<boolean> => saved?.enforced === true && (await readPermissions(pd))?.enforced !== true;
 
+export function skippedPermissions(
+  saved: SavedPermissions | undefined,
+  remedy: string,
+): RestoredPermissions {
+  const what = describePermissions(saved?.users.length ?? 0, saved?.roles.length ?? 0);
+  return { users: 0, roles: 0, problems: what === "" ? [] : [`${what} (${remedy})`] };
+}
+
 export async function restorePermissions(
   pd: PdAccess,
   saved: SavedPermissions | undefined,
-  isWanted: boolean,
 ): Promise<RestoredPermissions> {
-  const what = describePermissions(saved?.users.length ?? 0, saved?.roles.length ?? 0);
-  if (saved === undefined || !isWanted) {
-    const problem = `${what} (repeat the command with --resume --permissions)`;
-    return { users: 0, roles: 0, problems: what === "" ? [] : [problem] };
-  }
+  if (saved === undefined) return { users: 0, roles: 0, problems: [] };
   const problems: string[] = [];
   const change = (body: ChangeJson): Promise<unknown> => pd.http(PATH, body);
   const roles = await restoreItems(saved.roles, problems, {

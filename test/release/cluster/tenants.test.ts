@@ -146,7 +146,7 @@ test("a restore adds users and roles on request, but no user for a role that dif
     playground.run("admin", `restore saved ${flags}`);
   assert.match(
     (await restore("--add-prefix 1/")).text,
-    "4 users and 4 roles (repeat the command with --resume --permissions)",
+    "4 users and 4 roles (before clients write, repeat the command with --resume --permissions)",
   );
   const { status, text } = await restore("--add-prefix 2/ --permissions");
   assert.match(text, /role bob-role \(it differs.*user bob \(it needs the role bob-role\)/s);

@@ -136,6 +136,21 @@ test("a whole restore brings back resource groups, rules and labels, and replace
   assert.equal(await placementOf(empty), changed);
 });
 
+test("a restore of a range names the way to its placement state, unless it has replaced keys", async () => {
+  const empty = await start();
+  const output = await restoreInto(empty, "full", { addPrefix: "copy/" });
+  assert.match(output, "(before clients write, repeat the command with --resume --placement)");
+  await restoreInto(empty, "full", { addPrefix: "copy/", resume: true, placement: true });
+  assert.equal(await placementOf(empty), await placementOf(source));
+  const replaced = await restoreInto(empty, "full", {
+    start: "",
+    end: "z",
+    replace: true,
+    transactional: true,
+  });
+  assert.match(replaced, "(--placement was not given)");
+});
+
 test("a complete backup is resumed only with its timestamp, and --verify reads the cluster", async () => {
   assert.match(await messageOf(backUp(source, "full", { resume: true })), "would save nothing");
   const { timestamp } = await openBackup(new BackupDirectory(join(root, "full")), sha256);
