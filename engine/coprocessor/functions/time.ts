@@ -84,9 +84,9 @@ export const TIME_FUNCTIONS: Signatures = {
     return (columns, row) => {
       const time = readTime(columns, row);
       const mode = readMode(columns, row);
-      // MySQL takes NULL for mode 0, but TiDB and TiKV do not.
-      if (time === null || mode === null) return null;
-      return week(call.context, time, Number(remainderOfInts(mode, 8)) & 7);
+      const number = time && week(call.context, time, Number(remainderOfInts(mode ?? 0, 8)) & 7);
+      // MySQL takes NULL for mode 0, but TiDB v8.5.8 and TiKV do not.
+      return mode === null ? null : number;
     };
   }),
 
