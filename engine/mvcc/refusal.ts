@@ -93,6 +93,8 @@ export type Refusal =
   /** The transaction started below the GC safe point, so its snapshot may be incomplete. */
   | { readonly type: "too_old"; readonly startTs: Timestamp; readonly safePoint: Timestamp }
   | { readonly type: "invalid_txn_tso"; readonly startTs: Timestamp; readonly commitTs: Timestamp }
+  /** A bound of a scan lies outside its region. */
+  | { readonly type: "outside_region" }
   /** The request is inconsistent or unsupported. */
   | { readonly type: "invalid_request"; readonly detail: string }
   /** A record could not be read. */
@@ -196,6 +198,7 @@ type Aborting = Extract<
       | "lock_type_not_match"
       | "too_old"
       | "invalid_txn_tso"
+      | "outside_region"
       | "invalid_request"
       | "damaged";
   }
@@ -218,6 +221,8 @@ function abortText(refusal: Aborting): string {
       return `GC life time is shorter than transaction duration, transaction starts at ${refusal.startTs}, GC safe point is ${refusal.safePoint}`;
     case "invalid_txn_tso":
       return text("InvalidTxnTso", fields);
+    case "outside_region":
+      return "InvalidReqRange: a bound of the scan lies outside its region; send each region only its part of the range";
     case "invalid_request":
       return `invalid request: ${refusal.detail}`;
     case "damaged": {

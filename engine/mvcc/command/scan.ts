@@ -1,4 +1,5 @@
 /** `Scan` and `ScanLock`. */
+import { EMPTY_KEY } from "../../base/bytes.ts";
 import { type KeyRange, within } from "../../base/range.ts";
 import { Timestamp } from "../../base/timestamp.ts";
 import {
@@ -25,6 +26,18 @@ export const rangeOfScan = ({ startKey, endKey, reverse }: ScanRequest): KeyRang
     ? // `startKey` is the exclusive upper bound. An empty one selects no keys.
       { start: encodeBound(endKey), end: encodeKey(startKey) }
     : rangeOf({ startKey, endKey });
+
+/**
+ * Whether a scan has a bound outside its region, which TiKV refuses. An absent end is no bound.
+ * Only Rutile's clients set its own fields. Their scans are clipped, because they also cross
+ * borders that no user key names.
+ */
+export function leavesRegion(request: ScanRequest, bounds: KeyRange): boolean {
+  if (request.pageBytes > 0 || request.withTimestamps) return false;
+  const { start, end } = rangeOfScan(request);
+  const hasStart = !request.reverse || start !== EMPTY_KEY;
+  return (hasStart && start < bounds.start) || (bounds.end !== EMPTY_KEY && end > bounds.end);
+}
 
 /** Scans the request's range, clipped to the region's `bounds`. */
 export const scanData = (

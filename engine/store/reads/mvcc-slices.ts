@@ -5,7 +5,7 @@ import { type MvccRead, refuseCall } from "../../mvcc/calls.ts";
 import { countData, isCount } from "../../mvcc/command/count.ts";
 import { batchGet, bufferBatchGet, get } from "../../mvcc/command/get.ts";
 import { infoWithin, keyWrittenBy } from "../../mvcc/command/inspect.ts";
-import { scanData, scanLock } from "../../mvcc/command/scan.ts";
+import { leavesRegion, scanData, scanLock } from "../../mvcc/command/scan.ts";
 import { encodeKey } from "../../mvcc/keys.ts";
 import { MvccReader } from "../../mvcc/read/reader.ts";
 import type { ScanProgress } from "../../mvcc/read/scan.ts";
@@ -49,6 +49,8 @@ export function mvccSlice(
         response: bufferBatchGet(view, request, keys).response,
       }));
     case "KvScan": {
+      if (leavesRegion(request, input.snapshot.bounds))
+        return { fragment: refuseCall(method, { type: "outside_region" }), next: undefined };
       const emptyRanges = { known: input.snapshot.emptyRanges ?? [], found: [] };
       const progress: ScanProgress = { budget, seen: at.seen, rest: undefined, emptyRanges };
       const counts = input.snapshot.mayCount && isCount(request);

@@ -154,7 +154,7 @@ export function* readOn(client: Client, node: Node): Script {
 export function* audit(client: Client): Script {
   const { key } = client.range;
   const [bounds, version] = [
-    { startKey: key, endKey: Key(`${key}6`), limit: 1000 },
+    { startKey: key, endKey: Key(`${key}6`), limit: 1000, pageBytes: 1 << 20 },
     client.timestamp(),
   ];
   const { pairs, error } = yield* client.send("KvScan", { ...bounds, version });

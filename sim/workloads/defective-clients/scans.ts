@@ -175,7 +175,10 @@ export class Scans {
       const located = await (reverse
         ? cluster.locateBefore(backoff, end)
         : cluster.locate(backoff, start));
-      const [startKey, endKey] = reverse ? [end, start] : [start, end];
+      // Only a transactional scan must stay in its region.
+      const low = !isRaw && start < located.start ? located.start : start;
+      const high = !isRaw && located.end !== EMPTY_KEY && end > located.end ? located.end : end;
+      const [startKey, endKey] = reverse ? [high, low] : [low, high];
       const fields = { startKey, endKey, reverse, limit: limit - found.length };
       const sent = await cluster.sendTo<"RawScan" | "KvScan">(backoff, located, REPEATABLE, (at) =>
         isRaw ? callOf("RawScan", at, fields) : callOf("KvScan", at, { ...fields, version }),

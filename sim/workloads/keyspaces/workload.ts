@@ -183,6 +183,8 @@ async function checkVersion1(cluster: Cluster, tenant: Tenant): Promise<void> {
       endKey,
       version,
       limit: 1,
+      // The range may leave the region.
+      pageBytes: 1,
     });
     tenant.checker.expect(
       isServed ? error === undefined : error?.abort.includes("api-version") === true,

@@ -31,6 +31,20 @@ export const READ_BUGS: readonly PlantedBug[] = [
     scenarios: ["splits"],
   },
   {
+    id: "cut-scan",
+    name: "a scan that ends beyond its region is cut without an error",
+    source: "Rutile 0.14.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/mvcc/command/scan.ts",
+        find: "(bounds.end !== EMPTY_KEY && end > bounds.end)",
+        replace: "(bounds.end === EMPTY_KEY && end < bounds.end)",
+      },
+    ],
+    scenarios: ["protocol-faults"],
+  },
+  {
     id: "stale-empty-range",
     name: "a suspended scan records a range as empty, although a key was written there meanwhile",
     source: "docs/design/storage.md#reads-that-do-not-block",

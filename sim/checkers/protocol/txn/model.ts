@@ -8,6 +8,7 @@ import type {
   GetRequest,
   PrewriteResponse,
   ResolveLockResponse,
+  ScanRequest,
 } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../../engine/protocol/services.ts";
 import { type Attempt, linearize, type SearchResult, type Transition } from "../search.ts";
@@ -146,9 +147,20 @@ export function execute(
 ): unknown {
   if (keys.some((key) => !inRange(key, bounds.start, bounds.end)))
     return { regionError: { keyNotInRegion: {} } };
+  if (call.method === "KvScan" && isOutside(call.request, bounds))
+    return { error: OUTSIDE, pairs: [{ error: OUTSIDE }] };
   if (call.method === "KvPrewrite") return modelPrewrite(table, call.request, maxTs);
   const model = MODELS[call.method] ?? fail(`the transactional model has no ${call.method}`);
   return model(table, call.request as never, keys, response as never);
+}
+
+const OUTSIDE = { abort: /^InvalidReqRange/ };
+
+/** Whether a scan with only TiKV's fields names a key outside the region as one of its bounds. */
+function isOutside(request: ScanRequest, { start, end }: TxnAttempt["bounds"]): boolean {
+  const { startKey, endKey, reverse, pageBytes, withTimestamps } = request;
+  const [low, high] = reverse ? [endKey || start, startKey] : [startKey, endKey];
+  return pageBytes === 0 && !withTimestamps && (low < start || (end !== "" && high > end));
 }
 
 type ModelOf<Request> = (

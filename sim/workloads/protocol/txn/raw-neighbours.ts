@@ -107,7 +107,9 @@ async function readAround(round: TxnRound, unused: Key, key: Key): Promise<void>
     { startKey: end, endKey: unused, reverse: true },
   ];
   for (const scan of scans) {
-    const { pairs } = await round.send(key, "KvScan", { ...scan, version, limit: 9 });
+    // With `pageBytes`, the range may leave the region.
+    const fields = { ...scan, version, limit: 9, pageBytes: 1 << 20 };
+    const { pairs } = await round.send(key, "KvScan", fields);
     round.expect(
       scan,
       pairs.map((pair) => [pair.key, pair.value]),
