@@ -26,15 +26,15 @@ export interface KvView {
   /** An unpositioned cursor that never leaves `bounds`. */
   cursor(cf: ColumnFamily, bounds: Bounds): KvCursor;
   /**
-   * A cursor for long scans, which also yields tombstones and charges no budget. The caller must
-   * stay within `bounds`.
+   * A cursor for long scans, which also yields tombstones. It charges a budget only for the entries
+   * that newer ones shadow, and never stops. The caller must stay within `bounds`.
    */
   entries(cf: ColumnFamily, bounds: Bounds): Entries;
   /** True if `bounds` are known to hold a value, without a read of any table. */
   isKnownToHold?(cf: ColumnFamily, bounds: Bounds): boolean;
 }
 
-export type Entries = Required<Pick<EntryCursor, "valid" | "key" | "seek" | "drain">>;
+export type Entries = Required<Omit<EntryCursor, "isPending">>;
 
 /** An entry among those of one filter key. */
 export interface KvVersion {

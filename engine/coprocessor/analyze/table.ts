@@ -4,7 +4,7 @@ import { next, type Prng, seeded } from "../../base/prng.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { type AnalyzeColumnsReq, RowSampleCollector } from "../../protocol/gen/tipb.ts";
 import { ENTRY_WORK } from "../../storage/read-budget.ts";
-import { ByteWriter } from "../codec/byte-writer.ts";
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { datumEnd, Flag, writeDatum } from "../codec/datum.ts";
 import { writeUvarint } from "../codec/numbers.ts";
 import { Least } from "../executors/least.ts";

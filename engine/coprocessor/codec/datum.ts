@@ -17,7 +17,7 @@ import { type FieldType, isHybrid, isUnsigned, kindOf, MysqlType } from "../type
 import { asSigned, asUnsigned, type Int, intOf } from "../types/integer.ts";
 import type { Value } from "../types/value.ts";
 import { floatVectorSize } from "../vector/float-vector.ts";
-import type { ByteWriter } from "./byte-writer.ts";
+import type { ByteWriter } from "../../base/byte-writer.ts";
 import { readVarint, varintEnd, writeOrderedFloat, writeUvarint, writeVarint } from "./numbers.ts";
 
 export const Flag = {

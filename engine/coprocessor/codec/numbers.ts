@@ -1,6 +1,6 @@
 /** The integer and float encodings of rows and keys. Callers check bounds. */
 import { type Int, intOf } from "../types/integer.ts";
-import type { ByteWriter } from "./byte-writer.ts";
+import type { ByteWriter } from "../../base/byte-writer.ts";
 
 const TWO_32 = 0x1_0000_0000;
 const SIGN = 1 << 31;

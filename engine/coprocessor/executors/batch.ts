@@ -1,5 +1,5 @@
 /** What executors pass to each other, and what they share. */
-import type { ByteWriter } from "../codec/byte-writer.ts";
+import type { ByteWriter } from "../../base/byte-writer.ts";
 import type { Steps } from "../evaluation/budget.ts";
 import type { FieldType } from "../types/field-type.ts";
 import type { Column } from "../types/value.ts";

@@ -9,7 +9,7 @@ import { stackView } from "../../storage/lsm/reading/view.ts";
 import { LOOKUP_WORK } from "../../storage/read-budget.ts";
 import { rowKey } from "../codec/table-keys.ts";
 import type { Environment } from "../handler.ts";
-import { Pairs } from "../scan/pairs.ts";
+import { Pairs } from "../../mvcc/read/pairs.ts";
 import { unlessMissed } from "../scan/attempt.ts";
 import type { Executor } from "./batch.ts";
 import { ENCODED_HANDLE } from "./index-scan.ts";

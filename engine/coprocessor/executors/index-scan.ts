@@ -8,7 +8,7 @@ import { bigEndianWord, intOfWords, readOrderedInt } from "../codec/numbers.ts";
 import { Cell } from "../codec/row.ts";
 import { INDEX_DATUMS_AT, orderedInt, TABLE_ID_AT } from "../codec/table-keys.ts";
 import { reject } from "../failure.ts";
-import type { Pairs } from "../scan/pairs.ts";
+import type { Pairs } from "../../mvcc/read/pairs.ts";
 import type { Zone } from "../evaluation/zone.ts";
 import { type FieldType, fieldType, MysqlType } from "../types/field-type.ts";
 import type { Int } from "../types/integer.ts";

@@ -6,7 +6,7 @@
  *     | rows + 1 offsets (8 each), if values vary in size | values
  */
 import { Chunk, EncodeType } from "../../protocol/gen/tipb.ts";
-import { ByteWriter } from "../codec/byte-writer.ts";
+import { ByteWriter } from "../../base/byte-writer.ts";
 import { writeDatum } from "../codec/datum.ts";
 import { setInt64 } from "../codec/numbers.ts";
 import type { Steps } from "../evaluation/budget.ts";

@@ -1,6 +1,6 @@
 /** The columns of table rows. */
 import type { ColumnInfo } from "../../protocol/gen/tipb.ts";
-import type { ByteWriter } from "../codec/byte-writer.ts";
+import type { ByteWriter } from "../../base/byte-writer.ts";
 import { ColumnId, type ColumnReader, columnReaders } from "../codec/column-reader.ts";
 import { skipDatums } from "../codec/datum.ts";
 import { readOrderedInt } from "../codec/numbers.ts";
@@ -8,7 +8,7 @@ import { Cell, datumOffsets, ROW_FORMAT_2 } from "../codec/row.ts";
 import { HANDLE_AT, TABLE_ID_AT } from "../codec/table-keys.ts";
 import { reject } from "../failure.ts";
 import type { ReadOptions } from "../../mvcc/read/point.ts";
-import type { Pairs } from "../scan/pairs.ts";
+import type { Pairs } from "../../mvcc/read/pairs.ts";
 import type { Zone } from "../evaluation/zone.ts";
 import type { FieldType } from "../types/field-type.ts";
 import { intOf } from "../types/integer.ts";

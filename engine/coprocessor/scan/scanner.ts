@@ -1,31 +1,29 @@
 /**
- * Reads ranges of a snapshot in batches. The lock cursor runs ahead of the write cursor and stops
- * at a lock that blocks the read, so a lock fails the request only if the scan reaches its key.
- * Both cursors stay open between batches, and a batch may end at any entry. A batch that lacks a
- * block is undone, and repeated with new cursors.
+ * Reads ranges of a snapshot in batches. The lock cursor runs ahead of the walk over versions and
+ * stops at a lock that blocks the read, so a lock fails the request only if the scan reaches its
+ * key. Both cursors stay open between batches, and a batch may end at any entry. A batch that lacks
+ * a block is undone, and repeated with new cursors.
  */
 import { EMPTY_KEY, type Key, keyAfter } from "../../base/bytes.ts";
-import { descendingSuffix, SUFFIX_BYTES } from "../../base/memcomparable.ts";
 import { hullOf, type KeyRange } from "../../base/range.ts";
-import { afterVersions, encodeBound, keyOfVersion } from "../../mvcc/keys.ts";
-import { RECORD_WORK } from "../../mvcc/read/live-keys.ts";
+import { afterVersions, encodeBound } from "../../mvcc/keys.ts";
+import type { Pairs } from "../../mvcc/read/pairs.ts";
 import { foundInLock, isReadable, type ReadOptions } from "../../mvcc/read/point.ts";
 import { MvccReader } from "../../mvcc/read/reader.ts";
+import { positionAfter } from "../../mvcc/read/skipping.ts";
 import { checksLocks, conflictOf, type Snapshot } from "../../mvcc/read/snapshot.ts";
+import { RECORD_WORK } from "../../mvcc/read/version-filter.ts";
+import { VersionWalk } from "../../mvcc/read/walk.ts";
 import type { Lock } from "../../mvcc/record/lock.ts";
-import { isBehindFence, isChange } from "../../mvcc/record/write.ts";
 import type { Refusal } from "../../mvcc/refusal.ts";
-import { IsolationLevel } from "../../protocol/gen/kvrpcpb.ts";
-import type { MergeCursor } from "../../storage/lsm/reading/merge.ts";
 import type { TableReader } from "../../storage/lsm/memtable/stack.ts";
-import { stackEntries, stackView } from "../../storage/lsm/reading/view.ts";
+import { stackView } from "../../storage/lsm/reading/view.ts";
 import type { Stack } from "../../storage/lsm/types.ts";
-import { ENTRY_WORK, LOOKUP_WORK } from "../../storage/read-budget.ts";
+import { LOOKUP_WORK, ReadBudget } from "../../storage/read-budget.ts";
 import { TOMBSTONE } from "../../storage/table/types.ts";
+import type { Entries } from "../../storage/view.ts";
 import { reject } from "../failure.ts";
 import { type Attempt, unlessMissed } from "./attempt.ts";
-import type { Pairs } from "./pairs.ts";
-import { VersionFilter } from "./versions.ts";
 
 export interface ScanSource {
   readonly stack: Stack;
@@ -46,17 +44,6 @@ interface BlockingLock {
   readonly refusal: Refusal;
 }
 
-/** The keys at which the cursors stand. */
-interface CursorKeys {
-  readonly writes: Key | undefined;
-  readonly locks: Key | undefined;
-}
-
-const keyOf = (cursor: MergeCursor | undefined): Key | undefined =>
-  cursor?.valid === true ? cursor.key : undefined;
-
-const PUT = 0x50;
-
 export class Scanner {
   readonly pairs: Pairs;
   /** The rows found in each range that has been started. */
@@ -65,18 +52,17 @@ export class Scanner {
   readonly #snapshot: Snapshot;
   readonly #options: ScanOptions;
   readonly #reader: MvccReader;
-  readonly #filter: VersionFilter;
+  /** Counts the work of all batches. It stops no cursor. */
+  readonly #budget = new ReadBudget(Infinity);
+  readonly #walk: VersionWalk;
   readonly #attempt: Attempt | undefined;
-  readonly #open: (cf: "write" | "lock") => MergeCursor;
-  #writes: MergeCursor;
-  #locks: MergeCursor | undefined;
-  /** Set while the cursors must be replaced. */
-  #undone: CursorKeys | undefined;
+  readonly #openLocks: () => Entries;
+  #locks: Entries | undefined;
+  /** Set while the lock cursor must be replaced: the key at which it stood. */
+  #undone: { readonly lockKey: Key | undefined } | undefined;
   /** Encoded: the range that was started last. */
   #range: KeyRange | undefined;
   #isInRange = false;
-  /** Descending: the newest record so far that decides the current key. */
-  #candidate: { readonly stored: Key; readonly record: Uint8Array } | undefined;
 
   /** `ranges` are of user keys. */
   constructor(
@@ -84,18 +70,18 @@ export class Scanner {
     ranges: readonly KeyRange[],
     options: ScanOptions,
   ) {
-    const { start, end } = hullOf(ranges);
-    const bounds = { lower: encodeBound(start), upper: encodeBound(end) };
+    const hull = hullOf(ranges);
+    const [start, end] = [encodeBound(hull.start), encodeBound(hull.end)];
+    const view = stackView(stack, tables, this.#budget);
     this.#ranges = options.descending ? ranges.toReversed() : ranges;
     this.#snapshot = snapshot;
     this.#options = options;
-    this.#reader = new MvccReader(stackView(stack, tables));
-    this.#filter = new VersionFilter(this.#reader, snapshot, options);
+    this.#reader = new MvccReader(view);
+    this.#walk = new VersionWalk(this.#reader, snapshot, options, { start, end }, this.#budget);
     this.#attempt = attempt;
-    this.#open = (cf) => stackEntries(stack, tables, cf, bounds);
-    this.#writes = this.#open("write");
-    this.#locks = checksLocks(snapshot) ? this.#open("lock") : undefined;
-    this.pairs = this.#filter.pairs;
+    this.#openLocks = () => view.entries("lock", { lower: start, upper: end });
+    this.#locks = checksLocks(snapshot) ? this.#openLocks() : undefined;
+    this.pairs = this.#walk.pairs;
   }
 
   get isDone(): boolean {
@@ -108,40 +94,38 @@ export class Scanner {
 
   /** Write records seen so far. */
   get records(): number {
-    return this.#filter.records;
+    return this.#walk.filter.records;
   }
 
   /** Replaces `pairs` by the next batch, which may be empty. Returns the work done. */
   next(maxRows: number, maxWork: number): number {
-    const filter = this.#filter;
-    this.pairs.clear();
-    filter.maxRows = maxRows;
-    filter.workLeft = maxWork;
+    const { used } = this.#budget;
+    this.#walk.filter.begin(maxRows, maxWork);
     const undo = this.#mark();
     if (unlessMissed(this.#attempt, () => this.#fill()) === undefined) undo();
-    return maxWork - filter.workLeft;
+    return this.#budget.used - used;
   }
 
   /** Returns a function that undoes the next batch. */
   #mark(): () => void {
     const { rangeCounts } = this;
-    const keys = this.#undone ?? { writes: keyOf(this.#writes), locks: keyOf(this.#locks) };
-    const [range, isInRange, candidate] = [this.#range, this.#isInRange, this.#candidate];
+    const locks = this.#undone ?? { lockKey: this.#locks?.valid ? this.#locks.key : undefined };
+    const [range, isInRange] = [this.#range, this.#isInRange];
     const [started, found] = [rangeCounts.length, rangeCounts.at(-1)];
-    const restoreFilter = this.#filter.mark();
+    const restoreWalk = this.#walk.mark();
     return () => {
       this.pairs.clear();
-      this.#undone = keys;
-      [this.#range, this.#isInRange, this.#candidate] = [range, isInRange, candidate];
+      this.#undone = locks;
+      [this.#range, this.#isInRange] = [range, isInRange];
       rangeCounts.length = started;
       if (found !== undefined) rangeCounts[started - 1] = found;
       this.#reader.damage = undefined;
-      restoreFilter();
+      restoreWalk();
     };
   }
 
-  #reopen(cf: "write" | "lock", key: Key | undefined): MergeCursor {
-    const cursor = this.#open(cf);
+  #reopenLocks(key: Key | undefined): Entries {
+    const cursor = this.#openLocks();
     if (key !== undefined && this.#options.descending) cursor.seekBefore(keyAfter(key));
     else if (key !== undefined) cursor.seek(key);
     return cursor;
@@ -149,100 +133,50 @@ export class Scanner {
 
   #fill(): Pairs {
     const { pairs, rangeCounts } = this;
-    const filter = this.#filter;
-    if (this.#undone !== undefined) {
-      this.#writes = this.#reopen("write", this.#undone.writes);
-      this.#locks &&= this.#reopen("lock", this.#undone.locks);
-      this.#undone = undefined;
-    }
+    const { filter } = this.#walk;
+    if (this.#undone !== undefined) this.#locks &&= this.#reopenLocks(this.#undone.lockKey);
+    this.#undone = undefined;
     while (filter.hasRoom && !this.isDone) {
       const before = pairs.count;
       if (this.#isInRange) this.#advance(this.#range!);
       else this.#startRange();
       rangeCounts[rangeCounts.length - 1]! += pairs.count - before;
     }
+    const { rawKey: key, refusal } = filter;
+    if (key !== undefined)
+      this.#reader.note({ cf: "write", key, reason: "malformed_key", offset: 0 });
     const { damage } = this.#reader;
     if (damage !== undefined) reject({ type: "damaged", damage });
+    if (refusal !== undefined) reject(refusal);
     return pairs;
   }
 
   #startRange(): void {
     const user = this.#ranges[this.rangeCounts.length]!;
     const [start, end] = [encodeBound(user.start), encodeBound(user.end)];
-    const last = this.#range;
+    const { descending } = this.#options;
+    const [last, locks] = [this.#range, this.#locks];
     const follows = last !== undefined && last.start < last.end && last.end <= start;
-    for (const cursor of [this.#writes, this.#locks]) {
-      if (cursor === undefined) continue;
-      if (this.#options.descending) cursor.seekBefore(end);
-      else if (!follows || (cursor.valid && cursor.key < start)) cursor.seek(start);
-    }
+    if (descending) locks?.seekBefore(end);
+    else if (!follows || (locks?.valid === true && locks.key < start)) locks?.seek(start);
+    this.#walk.moveTo(descending ? end : start);
     this.#range = { start, end };
     this.#isInRange = true;
     this.rangeCounts.push(0);
-    this.#filter.reset();
-    this.#filter.workLeft -= 4 * LOOKUP_WORK;
+    this.#budget.used += 3 * LOOKUP_WORK;
   }
 
   /** Reads up to the lock cursor; once there, moves that on. */
   #advance(range: KeyRange): void {
     const lockKey = this.#lockKey(range);
-    const hasArrived = this.#options.descending
-      ? this.#readDown(lockKey === undefined ? range.start : afterVersions(lockKey))
-      : this.#readUp(lockKey ?? range.end);
-    if (!hasArrived) return;
+    const bound = this.#options.descending
+      ? lockKey === undefined
+        ? range.start
+        : afterVersions(lockKey)
+      : (lockKey ?? range.end);
+    if (!this.#walk.readTo(bound)) return;
     if (lockKey === undefined) this.#isInRange = false;
-    else if (this.#filter.hasRoom) this.#passLocks(range, lockKey);
-  }
-
-  /** False if the batch is full before `bound`. */
-  #readUp(bound: Key): boolean {
-    const writes = this.#writes;
-    const filter = this.#filter;
-    while (writes.valid && (bound.length === 0 || writes.key < bound)) {
-      if (!filter.hasRoom) return false;
-      filter.workLeft -= ENTRY_WORK;
-      writes.drain(filter, bound);
-      if (!filter.wantsSeek) continue;
-      writes.seek(afterVersions(keyOfVersion(filter.storedKey)));
-      filter.reset();
-    }
-    return true;
-  }
-
-  /** The versions of a key come oldest first, so it is decided when the next key appears. */
-  #readDown(bound: Key): boolean {
-    const writes = this.#writes;
-    const filter = this.#filter;
-    const readSuffix = descendingSuffix(this.#snapshot.readTs);
-    while (filter.hasRoom) {
-      const stored = writes.valid && writes.key >= bound ? writes.key : undefined;
-      const candidate = this.#candidate;
-      if (
-        candidate !== undefined &&
-        (stored === undefined || stored < keyOfVersion(candidate.stored))
-      ) {
-        this.#candidate = undefined;
-        filter.acceptEntry(candidate.stored, candidate.record);
-        continue;
-      }
-      if (stored === undefined) return true;
-      const record = writes.entry;
-      if (record !== TOMBSTONE && this.#decides(stored, record, readSuffix))
-        this.#candidate = { stored, record };
-      filter.workLeft -= ENTRY_WORK;
-      writes.previous();
-    }
-    return false;
-  }
-
-  /** True if a reader that finds this record looks at no older one. */
-  #decides(stored: Key, record: Uint8Array, readSuffix: Key): boolean {
-    const { isolation, readTs } = this.#snapshot;
-    if (stored.slice(-SUFFIX_BYTES) < readSuffix) return isolation === IsolationLevel.RCCheckTS;
-    if (record[0] === PUT) return true;
-    const write = this.#reader.writeOf(stored, record);
-    if (write === undefined) return false;
-    return isChange(write) || isBehindFence(write, readTs) || write.lastChange.type === "none";
+    else if (this.#walk.filter.hasRoom) this.#passLocks(range, lockKey);
   }
 
   #lockKey({ start, end }: KeyRange): Key | undefined {
@@ -253,7 +187,7 @@ export class Scanner {
 
   /** Handles the lock entry that the scan has reached, and skips harmless ones after it. */
   #passLocks(range: KeyRange, key: Key): void {
-    const filter = this.#filter;
+    const { filter } = this.#walk;
     const blocking = this.#blockingLock();
     if (blocking !== undefined && !isReadable(this.#snapshot, blocking.lock, this.#options)) {
       if (this.pairs.count === 0) reject(blocking.refusal);
@@ -264,7 +198,7 @@ export class Scanner {
     if (blocking !== undefined) this.#readCommitted(key, blocking);
     let left = filter.maxRows;
     do {
-      filter.workLeft -= 2 * RECORD_WORK;
+      this.#budget.used += 2 * RECORD_WORK;
       if (this.#options.descending) this.#locks!.previous();
       else this.#locks!.next();
     } while (
@@ -278,7 +212,7 @@ export class Scanner {
   #blockingLock(): BlockingLock | undefined {
     const { key, entry } = this.#locks!;
     if (entry === TOMBSTONE) return undefined;
-    this.#filter.workLeft -= LOOKUP_WORK + entry.length;
+    this.#budget.used += LOOKUP_WORK + entry.length;
     const user = this.#reader.userKey("lock", key);
     const lock = this.#reader.lockOf(key, entry);
     if (user === undefined || lock === undefined) return undefined;
@@ -292,9 +226,8 @@ export class Scanner {
     if (found !== undefined) {
       this.pairs.keys.text(user);
       this.pairs.add(found.value, 0, found.value.length);
-      this.#filter.workLeft -= found.value.length;
+      this.#budget.used += found.value.length;
     }
-    if (this.#options.descending) this.#writes.seekBefore(key);
-    else this.#writes.seek(afterVersions(key));
+    this.#walk.moveTo(positionAfter(key, this.#options.descending));
   }
 }

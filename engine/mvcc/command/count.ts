@@ -3,25 +3,27 @@
  * only the number of those between them. From a lock that concerns the snapshot, it is an ordinary
  * scan, which reports such locks or reads through them.
  */
-import { EMPTY_BYTES, EMPTY_KEY, type Key } from "../../base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../base/range.ts";
 import { MAX_TIMESTAMP } from "../../base/timestamp.ts";
-import { IsolationLevel, KvPair, type ScanRequest } from "../../protocol/gen/kvrpcpb.ts";
+import { IsolationLevel, type KvPair, type ScanRequest } from "../../protocol/gen/kvrpcpb.ts";
 import { ScanResponse } from "../../protocol/gen/kvrpcpb.ts";
 import { payloadBytes } from "../../protocol/sizes.ts";
 import type { KvView } from "../../storage/view.ts";
 import { answer } from "../answer.ts";
-import { afterVersions, decodeKey, encodeKey, keyOfVersion } from "../keys.ts";
+import { afterVersions, encodeKey } from "../keys.ts";
 import { done } from "../outcome.ts";
-import { type LiveKey, LiveKeys } from "../read/live-keys.ts";
 import { LOCKS_AT_ONCE } from "./chunk.ts";
 import { scanLocks } from "../read/locks.ts";
 import type { MvccReader } from "../read/reader.ts";
-import type { ScanProgress } from "../read/scan.ts";
-import { Skipping } from "../read/skipping.ts";
+import { pairOf, type ScanProgress } from "../read/scan.ts";
 import { checksLocks, conflictOf, type Snapshot, snapshotOf } from "../read/snapshot.ts";
+import { VersionWalk } from "../read/walk.ts";
 import { REFUSE } from "./refuse.ts";
 import { rangeOfScan, scanData } from "./scan.ts";
+
+/** Small batches reuse their memory. */
+const BATCH_KEYS = 256;
 
 /** Any other scan returns all its pairs. */
 export const isCount = (request: ScanRequest): boolean =>
@@ -74,25 +76,31 @@ export function countData(
       ? firstObstacle(reader, snapshot, range, progress)
       : range.end;
     if (end !== EMPTY_KEY && end <= range.start) return done(fromLock());
-    const skipping =
-      emptyRanges && new Skipping(emptyRanges, snapshot.readTs, budget, range.start, false);
-    const skipped = skipping?.skip(range.start) ?? range.start;
-    // An empty range has no value, but it may have locks.
-    const start = end !== EMPTY_KEY && end < skipped ? end : skipped;
-    const sizesValues = !request.keyOnly;
-    const live = new LiveKeys(reader, snapshot, { maxKeys: limit, maxBytes, sizesValues }, budget);
-    // A slice skips only at its start, so it ends where the next one can skip.
-    const known = skipping?.nextStart(start) ?? EMPTY_KEY;
-    const stopped = live.search(within({ start, end }, { start, end: known }));
-    if (reader.damage !== undefined) return done(ScanResponse.make());
-    const { first, last, count, newer } = live;
-    const bounds = [first?.key, newer && keyOfVersion(newer), stopped];
-    const [emptyTo] = bounds.filter((key) => key !== undefined).toSorted();
-    if (emptyTo !== undefined) skipping?.endAt(emptyTo, count === 0 ? budget.used : 0);
-    progress.seen += live.bytes;
-    const pairs = [first, last].slice(0, count).map((one) => pairOf(reader, one!, sizesValues));
-    const omitted = count - pairs.length;
-    return done(ScanResponse.make({ pairs, omitted, ...ending(stopped, live.isFull) }));
+    const { keyOnly } = request;
+    const options = { keyOnly, needCommitTs: false, descending: false, emptyRanges };
+    const walk = new VersionWalk(reader, snapshot, options, { start: range.start, end }, budget);
+    const { filter, pairs: batch } = walk;
+    const stopAt = budget.used + budget.limit;
+    const pairs: KvPair[] = [];
+    let [count, bytes, hasArrived] = [0, 0, false];
+    do {
+      filter.begin(Math.min(BATCH_KEYS, limit - count), stopAt - budget.used, maxBytes - bytes);
+      hasArrived = walk.readTo(end);
+      if (count === 0 && batch.count > 0) pairs[0] = pairOf(batch, 0, options);
+      count += batch.count;
+      bytes += filter.bytes;
+      if (count > 1 && batch.count > 0) pairs[1] = pairOf(batch, batch.count - 1, options);
+    } while (
+      !hasArrived &&
+      batch.count === BATCH_KEYS &&
+      count < limit &&
+      bytes < maxBytes &&
+      budget.used < stopAt
+    );
+    progress.seen += bytes;
+    const next = hasArrived && end === EMPTY_KEY ? undefined : walk.position;
+    const rest = ending(next, count === limit || bytes >= maxBytes);
+    return done(ScanResponse.make({ pairs, omitted: count - pairs.length, ...rest }));
   }).response;
 }
 
@@ -107,10 +115,4 @@ function firstObstacle(
     conflictOf(snapshot, EMPTY_KEY, lock) !== undefined;
   for (const { key } of scanLocks(reader, range, concerns)) return key;
   return budget.stoppedAt ?? range.end;
-}
-
-function pairOf(reader: MvccReader, { key, record }: LiveKey, hasValue: boolean): KvPair {
-  const write = reader.writeOf(key, record)!;
-  const value = hasValue ? reader.value(key, write)! : EMPTY_BYTES;
-  return KvPair.make({ key: decodeKey(key)!, value, expiresAtMs: write.expiresAtMs });
 }

@@ -10,19 +10,23 @@ import { assert } from "../../base/assert.ts";
 import { EMPTY_KEY } from "../../base/bytes.ts";
 import { isEmptyRange, type KeyRange } from "../../base/range.ts";
 import { Timestamp } from "../../base/timestamp.ts";
-import { Op, type PrewriteRequest, type PrewriteResponse } from "../../protocol/gen/kvrpcpb.ts";
+import {
+  IsolationLevel,
+  Op,
+  type PrewriteRequest,
+  type PrewriteResponse,
+} from "../../protocol/gen/kvrpcpb.ts";
 import { MAX_RANGE_KEYS } from "../../protocol/sizes.ts";
 import type { ReadBudget } from "../../storage/read-budget.ts";
 import type { KvOperation } from "../../storage/types.ts";
 import type { KvView } from "../../storage/view.ts";
 import { type Evaluation, evaluate } from "../evaluation.ts";
-import { afterVersions, decodeKey, encodeKey, keyOfVersion, rangeOf } from "../keys.ts";
-import { timestampOfVersion, VersionKeys } from "../keys.ts";
+import { afterVersions, decodeKey, encodeKey, rangeOf, VersionKeys } from "../keys.ts";
 import { refused } from "../outcome.ts";
-import { LiveKeys } from "../read/live-keys.ts";
 import { scanLocks } from "../read/locks.ts";
 import { MvccReader } from "../read/reader.ts";
-import { newerVersion, snapshotOf } from "../read/snapshot.ts";
+import { snapshotOf } from "../read/snapshot.ts";
+import { VersionWalk } from "../read/walk.ts";
 import { holdersInfoOf, type Refusal } from "../refusal.ts";
 import type { Chunk } from "./chunk.ts";
 import { prewrite } from "./prewrite.ts";
@@ -73,26 +77,28 @@ export function chunkOfRangePrewrite(
   const reader = new MvccReader(view);
   for (const { key, lock } of scanLocks(reader, rest, () => true))
     return ended({ type: "locked", info: holdersInfoOf(lock, decodeKey(key)!, () => true) });
-  const keys = [...earlier.keys];
-  const snapshot = snapshotOf(undefined, request.startVersion);
-  // One key or byte more than allowed shows that the range is too large.
-  const limits = {
-    maxKeys: MAX_RANGE_KEYS + 1 - keys.length,
-    maxBytes: MAX_RANGE_BYTES + 1 - bytes,
+  const snapshot = {
+    ...snapshotOf(undefined, request.startVersion),
+    isolation: IsolationLevel.RCCheckTS,
   };
-  const live = new LiveKeys(reader, snapshot, { ...limits, sizesValues: false, keys }, budget);
-  const next = live.search({ start: from, end: budget.stoppedAt ?? rest.end })!;
-  const { newer } = live;
+  const unlocked = { start: from, end: budget.stoppedAt ?? rest.end };
+  const options = { keyOnly: true, needCommitTs: false, descending: false };
+  const walk = new VersionWalk(reader, snapshot, options, unlocked, budget);
+  const { filter, pairs } = walk;
+  // One key or byte more than allowed shows that the range is too large.
+  filter.begin(MAX_RANGE_KEYS + 1 - earlier.keys.length, budget.limit, MAX_RANGE_BYTES + 1 - bytes);
+  walk.readTo(unlocked.end);
+  const { refusal } = filter;
   if (reader.damage !== undefined) return ended({ type: "damaged", damage: reader.damage });
-  if (newer !== undefined)
-    return ended(
-      newerVersion(snapshot, decodeKey(keyOfVersion(newer))!, timestampOfVersion(newer)!),
-    );
-  if (live.isFull)
+  if (refusal !== undefined) return ended(refusal);
+  if (filter.isFull)
     return ended(
       invalid(`a prewrite deletes at most ${MAX_RANGE_KEYS} keys of ${MAX_RANGE_BYTES} bytes`),
     );
-  const search = next < rest.end ? { from: next, bytes: bytes + live.bytes } : {};
+  const keys = [...earlier.keys];
+  for (let row = 0; row < pairs.count; row++) keys.push(pairs.encodedKey(row));
+  const next = walk.position;
+  const search = next < rest.end ? { from: next, bytes: bytes + filter.bytes } : {};
   return { ...earlier, keys, search };
 }
 

@@ -3,7 +3,6 @@ import { EMPTY_KEY } from "../../base/bytes.ts";
 import { type KeyRange, within } from "../../base/range.ts";
 import { Timestamp } from "../../base/timestamp.ts";
 import {
-  KvPair,
   type LockInfo,
   type ScanLockRequest,
   ScanLockResponse,
@@ -14,10 +13,10 @@ import type { KvView } from "../../storage/view.ts";
 import { type Answer, answer } from "../answer.ts";
 import { encodeBound, encodeKey, rangeOf } from "../keys.ts";
 import { done, refused } from "../outcome.ts";
-import { scan, type ScanItem, type ScanProgress } from "../read/scan.ts";
+import { scan, type ScanProgress } from "../read/scan.ts";
 import { scanLocks } from "../read/locks.ts";
 import { snapshotOf } from "../read/snapshot.ts";
-import { holdersInfoOf, keyErrorOf } from "../refusal.ts";
+import { holdersInfoOf } from "../refusal.ts";
 import { REFUSE } from "./refuse.ts";
 
 /** The range of encoded keys that `request` asks for. */
@@ -55,19 +54,9 @@ export const scanData = (
     }
     const changedAfter = request.withTimestamps ? Timestamp(request.changedAfter) : undefined;
     const range = { lower, upper, limit, keyOnly, reverse, sampleStep, changedAfter };
-    const items = scan(reader, snapshotOf(context, version, oracleMs), range, progress);
-    if (!items.ok) return items;
-    return done(ScanResponse.make({ pairs: items.value.map(pairOf) }));
+    const pairs = scan(reader, snapshotOf(context, version, oracleMs), range, progress);
+    return pairs.ok ? done(ScanResponse.make({ pairs: pairs.value })) : pairs;
   });
-
-function pairOf(item: ScanItem): KvPair {
-  if (!item.ok) return KvPair.make({ error: keyErrorOf(item.refusal) });
-  const { key, value, expiresAtMs, version } = item;
-  if (version === undefined) return KvPair.make({ key, value, expiresAtMs });
-  const { commitTs, write } = version;
-  const isDeleted = write.type === "delete";
-  return KvPair.make({ key, value, commitTs, startTs: write.startTs, isDeleted, expiresAtMs });
-}
 
 /** The locks of transactions that started at or before `max_version`, of every type. */
 export const scanLock = (

@@ -74,17 +74,16 @@ export class MvccReader {
     return new Versions(this, key);
   }
 
-  /**
-   * The value of a put on an encoded key: its short value, or the entry in `default`. `lookUp`
-   * replaces the view's `get` of that entry.
-   */
+  /** The value of a put on an encoded key: its short value, or the entry in `default`. */
   value(
     key: Key,
     put: { readonly startTs: Timestamp; readonly shortValue: Uint8Array | undefined },
-    lookUp?: (stored: Key) => Uint8Array | undefined,
   ): Uint8Array | undefined {
-    if (put.shortValue !== undefined) return put.shortValue;
-    const stored = versionKey(key, put.startTs);
+    return put.shortValue ?? this.longValue(versionKey(key, put.startTs));
+  }
+
+  /** The entry of `default` to which a put refers. `lookUp` replaces the view's `get`. */
+  longValue(stored: Key, lookUp?: (stored: Key) => Uint8Array | undefined): Uint8Array | undefined {
     const value = lookUp === undefined ? this.view.get("default", stored) : lookUp(stored);
     if (value === undefined) {
       this.note({ cf: "default", key: stored, reason: "missing_value", offset: 0 });

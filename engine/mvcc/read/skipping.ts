@@ -2,12 +2,13 @@
  * One slice of a scan skips the known empty ranges (`empty-ranges.ts`), and finds more. A position
  * is the bound of the unread keys: the lower one, or in a reverse scan the exclusive upper one.
  */
-import type { Key } from "../../base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { ENTRY_WORK, type ReadBudget } from "../../storage/read-budget.ts";
 import { afterVersions } from "../keys.ts";
 import { type EmptyRange, indexAfter } from "./empty-ranges.ts";
+import type { Pairs } from "./pairs.ts";
 
 /** A range is worth keeping if it saves this much work, or half of a slice. */
 const MIN_WORK = 32 * ENTRY_WORK;
@@ -24,67 +25,68 @@ export class Skipping {
   readonly #readTs: Timestamp;
   readonly #budget: ReadBudget;
   readonly #reverse: boolean;
+  /** The work of the shortest range that is kept. */
+  readonly #leastWork: number;
   /** The first known range, in scan order, that the scan has not passed. */
-  #index: number;
-  /** The position since which all keys were empty, and the work that was used until there. */
-  #from: Key;
-  #usedAtFrom: number;
+  #index: number | undefined;
+  /** The position since which all keys were empty; undefined if that follows the last pair. */
+  #from: Key | undefined;
+  #usedAtFrom = 0;
 
-  constructor(
-    ranges: ScanRanges,
-    readTs: Timestamp,
-    budget: ReadBudget,
-    from: Key,
-    reverse: boolean,
-  ) {
+  /** Uses the ranges that were empty at `readTs`. */
+  constructor(ranges: ScanRanges, readTs: Timestamp, budget: ReadBudget, reverse: boolean) {
     this.#ranges = ranges;
     this.#readTs = readTs;
     this.#budget = budget;
     this.#reverse = reverse;
-    const { known } = ranges;
-    const index = indexAfter(known, from);
-    this.#index = reverse ? Math.min(index, known.length - 1) : index;
-    this.#from = from;
-    this.#usedAtFrom = budget.used;
+    this.#leastWork = Math.min(MIN_WORK, budget.limit / 2);
   }
 
   /** Moves `position` past the keys that are known to be empty. Positions must not go back. */
   skip(position: Key): Key {
     const { known } = this.#ranges;
     const reverse = this.#reverse;
+    this.#index ??= Math.min(indexAfter(known, position), known.length - 1);
     let at = position;
     for (; this.#index >= 0 && this.#index < known.length; this.#index += reverse ? -1 : 1) {
       const { start, end, emptyTs } = known[this.#index]!;
       const isPassed = reverse ? start >= at : end <= at;
-      if (isPassed) continue;
+      if (isPassed || emptyTs > this.#readTs) continue;
       const isAhead = reverse ? end < at : start > at;
-      if (isAhead || emptyTs > this.#readTs) break;
+      if (isAhead) break;
       at = reverse ? start : end;
     }
     return at;
   }
 
-  /** After a forward `skip` to `position`: the start of the next known range, if there is one. */
-  nextStart(position: Key): Key | undefined {
-    const start = this.#ranges.known[this.#index]?.start;
-    return start !== undefined && start > position ? start : undefined;
+  /** After `skip`: the next position from which the scan can skip, if it precedes `bound`. */
+  nextStop(bound: Key): Key {
+    const range = this.#ranges.known[this.#index!];
+    if (range === undefined) return bound;
+    if (this.#reverse) return range.end > bound ? range.end : bound;
+    return bound === EMPTY_KEY || range.start < bound ? range.start : bound;
   }
 
-  /** `key`, which the scan had reached with the work `used`, belongs to no empty range. */
-  exclude(key: Key, used: number): void {
-    this.endAt(this.#reverse ? afterVersions(key) : key, used);
-    this.#from = this.#reverse ? key : afterVersions(key);
-    // In reverse, the read of a key has already passed the tombstones below it.
-    this.#usedAtFrom = this.#reverse ? used : this.#budget.used;
+  /** Whether the empty keys so far are worth keeping as a range. */
+  get isWorthIt(): boolean {
+    return this.#budget.used - this.#usedAtFrom >= this.#leastWork;
   }
 
-  /** The empty keys end at `position`, which the scan has reached with the work `used`. */
-  endAt(position: Key, used: number): void {
-    const { limit, known } = this.#budget;
-    // A slice that is repeated does not pay again for the tombstones that it has passed.
-    const isWorthIt = used - this.#usedAtFrom >= Math.min(MIN_WORK, limit / 2) || known?.size;
-    if (!isWorthIt) return;
-    const [start, end] = this.#reverse ? [position, this.#from] : [this.#from, position];
+  /** The empty keys begin at `position`. Without one, they begin after the last pair. */
+  beginAt(position: Key | undefined): void {
+    this.#from = position;
+    this.#usedAtFrom = this.#budget.used;
+  }
+
+  /** The empty keys end at `position`. `pairs` are those that the scan has found so far. */
+  endAt(position: Key, pairs: Pairs): void {
+    if (!this.isWorthIt) return;
+    const from = this.#from ?? positionAfter(pairs.encodedKey(pairs.count - 1), this.#reverse);
+    const [start, end] = this.#reverse ? [position, from] : [from, position];
     if (start < end) this.#ranges.found.push({ start, end });
   }
 }
+
+/** The position that follows the encoded key `key` in scan order. */
+export const positionAfter = (key: Key, reverse: boolean): Key =>
+  reverse ? key : afterVersions(key);

@@ -4,11 +4,14 @@
 import { EMPTY_KEY, hasPrefix, type Key } from "../../base/bytes.ts";
 import { descendingSuffix } from "../../base/memcomparable.ts";
 import { composeTimestamp, maxTimestamp, type Timestamp } from "../../base/timestamp.ts";
+import type { KvCursor } from "../../storage/view.ts";
 import { isExpiredAt } from "../expiry.ts";
 import { timestampOfVersion, versionKey, versionsOf } from "../keys.ts";
 import { type Write, isBehindFence, isChange, isRewritten } from "../record/write.ts";
-import { NEAR_STEPS, NearCursor } from "./near-cursor.ts";
 import type { MvccReader } from "./reader.ts";
+
+/** This many steps of a cursor cost about as much as one seek. */
+export const NEAR_STEPS = 8;
 
 export interface Version {
   /** For a rollback record, this is the transaction's start ts. */
@@ -22,22 +25,29 @@ export const deleteOfExpired = ({ commitTs, write }: Version): Version => ({
   write: { ...write, type: "delete", shortValue: undefined, expiresAtMs: 0 },
 });
 
+/** Whether the put or delete that a read at `ts` finds was committed, or expired, after `after`. */
+export const isChangedAfter = (
+  { commitTs, write }: Version,
+  after: Timestamp,
+  ts: Timestamp,
+): boolean => commitTs > after || (!isExpiredAt(write, after) && isExpiredAt(write, ts));
+
+/** The commit ts of the last change below a lock or rollback record, if it is far away. */
+export const farChangeOf = ({ lastChange }: Write): Timestamp | undefined =>
+  lastChange.type === "at" && lastChange.versions >= NEAR_STEPS ? lastChange.commitTs : undefined;
+
 export class Versions {
   private readonly reader: MvccReader;
   private readonly key: Key;
-  /** Opened on the first call of `older`, unless the constructor was given one. */
-  private cursor: NearCursor | undefined;
+  /** Opened on the first call of `older`. */
+  private cursor: KvCursor | undefined;
   /** The timestamp suffix of the last result, if it was found without a cursor. */
   private found: Key | undefined;
 
-  /**
-   * `key` is encoded. The constructor reads nothing. `cursor` may span many keys; the methods move
-   * it.
-   */
-  constructor(reader: MvccReader, key: Key, cursor?: NearCursor) {
+  /** `key` is encoded. The constructor reads nothing. */
+  constructor(reader: MvccReader, key: Key) {
     this.reader = reader;
     this.key = key;
-    this.cursor = cursor;
   }
 
   /** The newest write record. */
@@ -53,7 +63,7 @@ export class Versions {
     const { cursor } = this;
     if (cursor === undefined) return this.firstFrom(descendingSuffix(timestamp));
     const target = versionKey(this.key, timestamp);
-    if (cursor.valid && cursor.key <= target) cursor.forwardTo(target);
+    if (cursor.valid && cursor.key <= target) forwardTo(cursor, target);
     else cursor.seek(target);
     return this.here(cursor);
   }
@@ -86,7 +96,7 @@ export class Versions {
   }
 
   /** As `visibleAt`, starting from `version`, which must be the last result. */
-  visibleFrom(version: Version | undefined, fence: Timestamp): Version | undefined {
+  private visibleFrom(version: Version | undefined, fence: Timestamp): Version | undefined {
     let candidate = version;
     while (candidate !== undefined) {
       const { write } = candidate;
@@ -111,20 +121,18 @@ export class Versions {
       candidate = write.lastChange.type === "none" ? this.older() : this.beyond(write);
     }
     const put = this.visibleFrom(candidate, timestamp);
-    if (put === undefined || isExpiredAt(put.write, after)) return undefined;
-    return isExpiredAt(put.write, timestamp) ? put : undefined;
+    return put !== undefined && isChangedAfter(put, after, timestamp) ? put : undefined;
   }
 
   /** The next candidate after a lock or rollback record, using its `lastChange` if that helps. */
   private beyond(write: Write): Version | undefined {
-    const change = write.lastChange;
-    if (change.type === "none") return undefined;
-    if (change.type === "unknown" || change.versions < NEAR_STEPS) return this.older();
-    return this.jump(change.commitTs);
+    if (write.lastChange.type === "none") return undefined;
+    const far = farChangeOf(write);
+    return far === undefined ? this.older() : this.changeAt(far);
   }
 
   /** The put or delete that a `lastChange` points to; undefined if GC has removed it. */
-  private jump(commitTs: Timestamp): Version | undefined {
+  changeAt(commitTs: Timestamp): Version | undefined {
     const stored = versionKey(this.key, commitTs);
     const record = this.reader.view.get("write", stored);
     if (record === undefined) return undefined;
@@ -136,10 +144,10 @@ export class Versions {
   }
 
   /** Opens a cursor at the last result; undefined if there was none. */
-  private opened(): NearCursor | undefined {
+  private opened(): KvCursor | undefined {
     const { found } = this;
     if (found === undefined) return undefined;
-    const cursor = new NearCursor(this.reader.view.cursor("write", versionsOf(this.key)));
+    const cursor = this.reader.view.cursor("write", versionsOf(this.key));
     cursor.seek((this.key + found) as Key);
     this.cursor = cursor;
     return cursor;
@@ -155,7 +163,7 @@ export class Versions {
     return commitTs === undefined || write === undefined ? undefined : { commitTs, write };
   }
 
-  private here(cursor: NearCursor): Version | undefined {
+  private here(cursor: KvCursor): Version | undefined {
     if (!cursor.valid || !hasPrefix(cursor.key, this.key)) return undefined;
     return this.version(cursor.key, cursor.value);
   }
@@ -165,6 +173,13 @@ export class Versions {
     const write = this.reader.writeOf(stored, record);
     return commitTs === undefined || write === undefined ? undefined : { commitTs, write };
   }
+}
+
+/** Moves to the first key >= `key`. The target is usually near, so a few steps precede a seek. */
+function forwardTo(cursor: KvCursor, key: Key): void {
+  for (let steps = 0; steps < NEAR_STEPS && cursor.valid && cursor.key < key; steps++)
+    cursor.next();
+  if (cursor.valid && cursor.key < key) cursor.seek(key);
 }
 
 /**

@@ -130,21 +130,53 @@ export function isRewritten(record: Uint8Array): boolean {
   return record[at] === OVERLAPPED || record[at] === FENCE;
 }
 
-/** True if `bytes[start, end)` is a delete with no field. Avoids a full decode. */
-export function isPlainDelete(bytes: Uint8Array, start: number, end: number): boolean {
+/**
+ * Where the tagged fields of the record in `bytes[start, end)` begin. The result is beyond `end` if
+ * only the decoder can judge the start timestamp: its varint must be in the shortest form, and one
+ * of ten bytes may overflow.
+ */
+function fieldsAt(bytes: Uint8Array, start: number, end: number): number {
   let at = start + 1;
   while (at < end && bytes[at]! >= 0x80) at += 1;
-  return bytes[start] === DELETE && at + 1 === end;
+  return at - start > 9 || bytes[at] === 0 ? end + 1 : at + 1;
 }
 
+/** True if `bytes[start, end)` is a valid delete with no field. Avoids a full decode. */
+export const isPlainDelete = (bytes: Uint8Array, start: number, end: number): boolean =>
+  bytes[start] === DELETE && fieldsAt(bytes, start, end) === end;
+
 /** True if `bytes[start, end)` is a valid put with no field but its value. Avoids a full decode. */
-export function isPlainPut(bytes: Uint8Array, start: number, end: number): boolean {
-  let at = start + 1;
-  while (at < end && bytes[at]! >= 0x80) at += 1;
-  // The varint must be in its shortest form. One of ten bytes is left to the decoder.
-  if (bytes[start] !== PUT || at >= end || at - start > 9 || bytes[at] === 0) return false;
-  at += 1;
-  return at === end || (bytes[at] === SHORT_VALUE && end === at + 2 + bytes[at + 1]!);
+export const isPlainPut = (bytes: Uint8Array, start: number, end: number): boolean =>
+  plainValueAt(bytes, start, end) !== NOT_PLAIN;
+
+export const NOT_PLAIN = -1;
+export const LONG_VALUE = -2;
+
+/** For such a put, the offset of its short value, or `LONG_VALUE`. Otherwise `NOT_PLAIN`. */
+export function plainValueAt(bytes: Uint8Array, start: number, end: number): number {
+  if (bytes[start] !== PUT) return NOT_PLAIN;
+  const at = fieldsAt(bytes, start, end);
+  if (at === end) return LONG_VALUE;
+  return bytes[at] === SHORT_VALUE && end === at + 2 + bytes[at + 1]! ? at + 2 : NOT_PLAIN;
+}
+
+/**
+ * Writes the start timestamp of the plain put in `bytes[start, end)`, whose value is long, as the
+ * key suffix that ends at `key[keyEnd]`. The suffix is its complement, with the lowest byte last.
+ */
+export function writeStartSuffix(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  key: Uint8Array,
+  keyEnd: number,
+): void {
+  for (let to = keyEnd - 1, at = start + 1, bits = 0, count = 0; to >= keyEnd - 8; to--) {
+    for (; count < 8; count += 7) bits |= (at < end ? bytes[at++]! & 0x7f : 0) << count;
+    key[to] = ~bits;
+    bits >>= 8;
+    count -= 8;
+  }
 }
 
 const [PUT, DELETE, SHORT_VALUE, OVERLAPPED, FENCE] = Array.from("PDvRF", (tag) =>

@@ -7,7 +7,7 @@ import { isEncodedKeyAt, SUFFIX_BYTES } from "../../base/memcomparable.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { isExpiredAt } from "../../mvcc/expiry.ts";
 import { keyOfVersion, timestampOfVersion, versionKey, VersionKeys } from "../../mvcc/keys.ts";
-import { NEAR_STEPS } from "../../mvcc/read/near-cursor.ts";
+import { NEAR_STEPS } from "../../mvcc/read/versions.ts";
 import type { MvccReader } from "../../mvcc/read/reader.ts";
 import { isBehindFence, isChange, isPlainPut, type Write } from "../../mvcc/record/write.ts";
 import { TimestampWords } from "../../mvcc/timestamp-words.ts";

@@ -90,7 +90,9 @@ const scanReader = (tables: ReadView): TableReader => ({
   get: (table, key) => tables.get(table, key),
   ceiling: (table, key) => tables.ceiling(table, key),
   cursor: (table) => tables.scanCursor(table),
+  cachedCursor: (table) => tables.cachedCursor(table),
   mayContain: (table, key) => tables.mayContain(table, key),
+  hash: tables.hash,
 });
 
 function isLeading(turn: ReadsTurn, { region }: ReadTask): boolean {

@@ -52,15 +52,21 @@ export function mvccSlice(
       if (leavesRegion(request, input.snapshot.bounds))
         return { fragment: refuseCall(method, { type: "outside_region" }), next: undefined };
       const emptyRanges = { known: input.snapshot.emptyRanges ?? [], found: [] };
-      const progress: ScanProgress = { budget, seen: at.seen, rest: undefined, emptyRanges };
+      const progress: ScanProgress = {
+        budget,
+        seen: at.seen,
+        rest: undefined,
+        inside: at.inside,
+        emptyRanges,
+      };
       const counts = input.snapshot.mayCount && isCount(request);
       const limit = (counts ? request.countLimit : request.limit) - at.count;
       const response = counts
         ? countData(view, request, boundsOf(input), limit, progress)
         : scanData(view, { ...request, limit }, boundsOf(input), progress, oracleMs).response;
-      const { rest, seen } = progress;
+      const { rest, inside, seen } = progress;
       const count = at.count + response.pairs.length + response.omitted;
-      const next = rest === undefined ? undefined : { ...at, rest, seen, count };
+      const next = rest === undefined ? undefined : { ...at, rest, inside, seen, count };
       return { fragment: { method, response }, next, emptyRanges: emptyRanges.found };
     }
     case "KvScanLock": {

@@ -14,6 +14,8 @@ export interface Position {
   readonly index: number;
   /** What is left of the region for that range; undefined at its start. */
   readonly rest: KeyRange | undefined;
+  /** In a reverse scan: see `VersionWalk.inside`. */
+  readonly inside?: Key | undefined;
   /** Items returned from that range, which count towards its limit. */
   readonly count: number;
   /** Keys that a sampling scan has found, or the bytes that a counting one has. */

@@ -6,7 +6,7 @@
 import { type Key, keyFromBytes, prefixEnd } from "../../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../../engine/base/memcomparable.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
-import { ByteWriter } from "../../../engine/coprocessor/codec/byte-writer.ts";
+import { ByteWriter } from "../../../engine/base/byte-writer.ts";
 import { writeDatum } from "../../../engine/coprocessor/codec/datum.ts";
 import { orderedInt, rowKey } from "../../../engine/coprocessor/codec/table-keys.ts";
 import { collationOf } from "../../../engine/coprocessor/text/collation.ts";

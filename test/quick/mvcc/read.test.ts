@@ -13,7 +13,7 @@ import {
   encodeWrite,
   rollbackWrite,
 } from "../../../engine/mvcc/record/write.ts";
-import { NEAR_STEPS } from "../../../engine/mvcc/read/near-cursor.ts";
+import { NEAR_STEPS } from "../../../engine/mvcc/read/versions.ts";
 import { GetRequest, ScanRequest, ScanResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../../harness.ts";
 import { Store } from "../../rig/mvcc/store.ts";

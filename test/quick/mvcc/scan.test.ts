@@ -3,9 +3,9 @@
  */
 import * as fc from "fast-check";
 import * as assert from "uvu/assert";
-import { EMPTY_KEY, type Key, keyAfter } from "../../../engine/base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../../engine/base/bytes.ts";
 import { answerRead } from "../../../engine/mvcc/calls.ts";
-import { encodeKey } from "../../../engine/mvcc/keys.ts";
+import { afterVersions, encodeKey } from "../../../engine/mvcc/keys.ts";
 import {
   Context,
   GetRequest,
@@ -107,7 +107,7 @@ test("a scan reads no locks beyond its page, where there may be many tombstones"
   const store = new Store();
   for (const [i, key] of KEYS.entries()) store.say(`put ${key} v @${10 * i + 1}..${10 * i + 2}`);
   for (const [reverse, lower, upper] of [
-    [false, EMPTY_KEY, keyAfter(encodeKey("b" as Key))],
+    [false, EMPTY_KEY, afterVersions(encodeKey("b" as Key))],
     [true, encodeKey("g" as Key), encodeKey(LAST_KEY)],
   ] as const) {
     const looked: Bounds[] = [];

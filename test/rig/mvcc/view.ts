@@ -1,5 +1,7 @@
 /** A view that counts the operations on it. */
 import type { Key } from "../../../engine/base/bytes.ts";
+import { RECORD_WORK, type VersionFilter } from "../../../engine/mvcc/read/version-filter.ts";
+import { ENTRY_WORK } from "../../../engine/storage/read-budget.ts";
 import type { ColumnFamily } from "../../../engine/storage/types.ts";
 import type { Bounds, Entries, KvCursor, KvVersion, KvView } from "../../../engine/storage/view.ts";
 
@@ -34,7 +36,35 @@ export class CountingView implements KvView {
   }
 
   entries(cf: ColumnFamily, bounds: Bounds): Entries {
-    return this.view.entries(cf, bounds);
+    const { cost } = this;
+    const entries = this.view.entries(cf, bounds);
+    const counted =
+      <Args extends unknown[]>(kind: keyof Cost, move: (...args: Args) => void) =>
+      (...args: Args): void => {
+        cost[kind] += 1;
+        move(...args);
+      };
+    return {
+      get valid() {
+        return entries.valid;
+      },
+      get key() {
+        return entries.key;
+      },
+      get entry() {
+        return entries.entry;
+      },
+      seek: counted("seeks", (key: Key) => entries.seek(key)),
+      seekBefore: counted("seeks", (key: Key) => entries.seekBefore(key)),
+      next: counted("steps", () => entries.next()),
+      previous: counted("steps", () => entries.previous()),
+      drain(sink, bound) {
+        const { records } = sink as VersionFilter;
+        entries.drain(sink, bound);
+        // A record that is read in place costs a fraction of a step.
+        cost.steps += (((sink as VersionFilter).records - records) * RECORD_WORK) / ENTRY_WORK;
+      },
+    };
   }
 
   cursor(cf: ColumnFamily, bounds: Bounds): KvCursor {

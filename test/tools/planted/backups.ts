@@ -56,9 +56,9 @@ export const BACKUP_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/mvcc/read/versions.ts",
-        find: "if (isChange(write)) return candidate;",
-        replace: 'if (isChange(write)) return write.type === "put" ? candidate : undefined;',
+        file: "engine/mvcc/read/version-filter.ts",
+        find: "if (!isWanted) return;",
+        replace: 'if (!isWanted || change.write.type === "delete") return;',
       },
     ],
     scenarios: ["mvcc-storage", "br"],

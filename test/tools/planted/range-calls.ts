@@ -27,9 +27,9 @@ export const RANGE_CALL_BUGS: readonly PlantedBug[] = [
   bug(
     "count-has-expired-keys",
     "a store counts and deletes the keys whose values have expired",
-    "engine/mvcc/read/live-keys",
-    'write.type === "delete" || hasExpired(this.#snapshot, write)',
-    'write.type === "delete" || (hasExpired(this.#snapshot, write) && this.count < 0)',
+    "engine/mvcc/read/version-filter",
+    "hasExpired(snapshot, change.write)",
+    "hasExpired(snapshot, change.write) && this.#pairWork !== undefined",
   ),
   bug(
     "count-passes-locks",
@@ -41,16 +41,16 @@ export const RANGE_CALL_BUGS: readonly PlantedBug[] = [
   bug(
     "count-skips-lock",
     "a count skips an empty range together with the locks in it",
-    "engine/mvcc/command/count",
-    "end < skipped ? end : skipped",
-    "end < skipped ? skipped : skipped",
+    "engine/mvcc/read/walk",
+    "this.position = isBeyond ? bound : skipped;",
+    "this.position = skipped;",
   ),
   bug(
     "range-misses-commit",
     "a prewrite with a range does not conflict with newer writes in it",
     "engine/mvcc/command/range-prewrite",
-    "if (newer !== undefined)",
-    "if (newer !== undefined && keys.length === 0)",
+    "isolation: IsolationLevel.RCCheckTS,",
+    "isolation: IsolationLevel.SI,",
   ),
   bug(
     "batch-misses-rollback",

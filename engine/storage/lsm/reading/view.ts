@@ -92,6 +92,7 @@ class StackView implements KvView {
         cursor,
         hidden: hidden.filter((range) => !isEmptyRange(within(range, wanted))),
       })),
+      this.budget,
     );
   }
 

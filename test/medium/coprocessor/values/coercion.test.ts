@@ -1,6 +1,6 @@
 /** Values that TiDB sends or expects without a cast or type that describes them. */
 import * as assert from "uvu/assert";
-import { ByteWriter } from "../../../../engine/coprocessor/codec/byte-writer.ts";
+import { ByteWriter } from "../../../../engine/base/byte-writer.ts";
 import {
   readOrderedFloat,
   writeOrderedFloat,

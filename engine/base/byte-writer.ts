@@ -1,5 +1,5 @@
 /** A growing buffer. */
-import { type Key, writeKey } from "../../base/bytes.ts";
+import { type Key, writeKey } from "./bytes.ts";
 
 /** Up to this length a loop copies faster than `set`. */
 const SHORT = 48;

@@ -1,6 +1,8 @@
 /** A batch of user keys with their visible values. One is reused for all batches of a request. */
 import { type Key, keyFromRange } from "../../base/bytes.ts";
-import { ByteWriter } from "../codec/byte-writer.ts";
+import { ByteWriter } from "../../base/byte-writer.ts";
+import { encodeKey } from "../keys.ts";
+import type { Write } from "../record/write.ts";
 
 export class Pairs {
   count = 0;
@@ -13,12 +15,17 @@ export class Pairs {
   readonly ends: number[] = [];
   /** Filled on demand. */
   readonly commitTimestamps: bigint[] = [];
+  /**
+   * By pair: the records that were decoded, for their timestamps or for a field besides the value.
+   */
+  readonly writes: Map<number, Write> = new Map();
   valueBytes = 0;
 
   clear(): void {
     this.count = 0;
     this.keys.length = 0;
     this.valueBytes = 0;
+    if (this.writes.size > 0) this.writes.clear();
   }
 
   /** Completes the pair whose key has been appended to `keys`. */
@@ -45,5 +52,17 @@ export class Pairs {
 
   key(row: number): Key {
     return keyFromRange(this.keys.bytes, this.keyOffsets[row]!, this.keyOffsets[row + 1]!);
+  }
+
+  encodedKey(row: number): Key {
+    return encodeKey(this.key(row));
+  }
+
+  /** A view of the stored bytes. */
+  value(row: number): Uint8Array {
+    const buffer = this.buffers[row]!;
+    const start = this.starts[row]!;
+    const end = this.ends[row]!;
+    return end - start === buffer.length ? buffer : buffer.subarray(start, end);
   }
 }
