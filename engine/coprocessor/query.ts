@@ -58,7 +58,7 @@ export class Query implements Handler {
       const { columns, desc, primaryColumnIds } = scan.tblScan ?? lacksBody(scan);
       const { keyOnly, needCommitTs } = readOptionsOf(columns);
       this.scanner = new Scanner(environment, ranges, { keyOnly, needCommitTs, descending: desc });
-      this.#source = new TableRows(this.scanner.pairs, columns, primaryColumnIds, context.zone);
+      this.#source = new TableRows(this.scanner.pairs, columns, primaryColumnIds, context);
     } else if (scan.tp === ExecType.TypeIndexScan) {
       const index = scan.idxScan ?? lacksBody(scan);
       this.scanner = new Scanner(environment, ranges, {
@@ -66,7 +66,7 @@ export class Query implements Handler {
         needCommitTs: false,
         descending: index.desc,
       });
-      this.#source = new IndexRows(this.scanner.pairs, index, context.zone, lookupAt > 0);
+      this.#source = new IndexRows(this.scanner.pairs, index, context, lookupAt > 0);
     } else reject(`a query must start with a scan, not ${ExecTypeName(scan.tp)}`);
     let scope: Scope = { types: this.#source.types, context, meter };
     for (let i = 1; i < executors.length; i++) {

@@ -6,6 +6,7 @@ import type { FMSketch } from "../../protocol/gen/tipb.ts";
 import type { Meter } from "../meter.ts";
 
 const ENTRY_BYTES = 40;
+const FIRST_CAPACITY = 8;
 const TWO_32 = 0x1_0000_0000;
 
 /** A hash of 52 bits. `seed` may be an earlier hash. */
@@ -25,11 +26,16 @@ function mix(word: number): number {
   return twice ^ (twice >>> 16);
 }
 
+/** Keeps the hashes whose low bits are zero. A `Set` would allocate each of them on the heap. */
 export class DistinctSketch {
-  readonly #hashes = new Set<number>();
   readonly #maxSize: number;
   readonly #meter: Meter;
   #mask = 0;
+  /** The first `#size` are the hashes, in the order of their arrival. */
+  #hashes = new Float64Array(FIRST_CAPACITY);
+  #size = 0;
+  /** A hash table with linear probing, at most half full. An entry is an index plus one. */
+  #slots = new Int32Array(2 * FIRST_CAPACITY);
 
   constructor(maxSize: number, meter: Meter) {
     this.#maxSize = Math.max(maxSize, 1);
@@ -38,19 +44,40 @@ export class DistinctSketch {
 
   add(hash: number): void {
     if ((hash & this.#mask) !== 0) return;
-    const hashes = this.#hashes;
-    const before = hashes.size;
-    if (hashes.add(hash).size > this.#maxSize) {
+    const before = this.#size;
+    this.#insert(hash);
+    if (this.#size > this.#maxSize) {
       this.#mask = (this.#mask << 1) | 1;
-      for (const kept of hashes) if ((kept & this.#mask) !== 0) hashes.delete(kept);
+      this.#rebuild(this.#hashes.length);
     }
-    this.#meter.hold(ENTRY_BYTES * (hashes.size - before));
+    if (this.#size === this.#hashes.length) this.#rebuild(2 * this.#size);
+    this.#meter.hold(ENTRY_BYTES * (this.#size - before));
   }
 
   toMessage(): FMSketch {
     return {
       mask: BigInt(this.#mask >>> 0),
-      hashset: Array.from(this.#hashes, (hash) => BigInt(hash)),
+      hashset: Array.from(this.#hashes.subarray(0, this.#size), (hash) => BigInt(hash)),
     };
+  }
+
+  #insert(hash: number): void {
+    const hashes = this.#hashes;
+    const slots = this.#slots;
+    const last = slots.length - 1;
+    // The low bits of the kept hashes are all alike.
+    let at = mix(hash ^ (hash / TWO_32)) & last;
+    for (; slots[at] !== 0; at = (at + 1) & last) if (hashes[slots[at]! - 1] === hash) return;
+    hashes[this.#size++] = hash;
+    slots[at] = this.#size;
+  }
+
+  /** Drops the hashes that the mask excludes. `capacity` is a power of two. */
+  #rebuild(capacity: number): void {
+    const [hashes, size] = [this.#hashes, this.#size];
+    this.#hashes = new Float64Array(capacity);
+    this.#slots = new Int32Array(2 * capacity);
+    this.#size = 0;
+    for (let i = 0; i < size; i++) if ((hashes[i]! & this.#mask) === 0) this.#insert(hashes[i]!);
   }
 }

@@ -1,6 +1,7 @@
 /** Decodes the stored values of one column: datums, and the cells of rows of format 2. */
 import { keyFromRange } from "../../base/bytes.ts";
 import type { ColumnInfo } from "../../protocol/gen/tipb.ts";
+import type { EvalPorts } from "../expression/ports.ts";
 import { reject } from "../failure.ts";
 import { timeFromPacked, timeFromPackedWords } from "../time/codec.ts";
 import { durationFromNanos } from "../time/duration.ts";
@@ -37,7 +38,16 @@ const MAX_COLUMNS = 16_384;
 /** Keeps a decoded batch within a multiple of its stored size. */
 const MAX_USES = 32;
 
-export function columnReaders(columns: readonly ColumnInfo[], zone: Zone): readonly ColumnReader[] {
+/** What the decoding of values needs from a request. */
+export interface Decoding {
+  readonly zone: Zone;
+  readonly ports: Pick<EvalPorts, "bytesAt">;
+}
+
+export function columnReaders(
+  columns: readonly ColumnInfo[],
+  decoding: Decoding,
+): readonly ColumnReader[] {
   if (columns.length > MAX_COLUMNS) reject(`a scan has more than ${MAX_COLUMNS} columns`);
   const uses = new Map<number, number>();
   return columns.map((column) => {
@@ -45,7 +55,7 @@ export function columnReaders(columns: readonly ColumnInfo[], zone: Zone): reado
     if (count > MAX_USES)
       reject(`a scan names column ${column.columnId} more than ${MAX_USES} times`);
     uses.set(column.columnId, count);
-    return new ColumnReader(column, zone);
+    return new ColumnReader(column, decoding);
   });
 }
 
@@ -56,11 +66,12 @@ export class ColumnReader {
   readonly unsigned: boolean;
   readonly isIntHandle: boolean;
   readonly #zone: Zone;
+  readonly #bytesAt: EvalPorts["bytesAt"];
   readonly #defaultDatum: Uint8Array;
   #default: Value | undefined;
   #scratch: DataView | undefined;
 
-  constructor(info: ColumnInfo, zone: Zone) {
+  constructor(info: ColumnInfo, { zone, ports }: Decoding) {
     const { flag, columnLen: flen, decimal, collation: collate, elems } = info;
     this.id = info.columnId;
     this.type = fieldType(info.tp, { flag, flen, decimal, collate, elems });
@@ -68,6 +79,7 @@ export class ColumnReader {
     this.unsigned = this.kind === "time" || (this.kind === "int" && isStoredUnsigned(this.type));
     this.isIntHandle = info.pkHandle || info.columnId === ColumnId.Handle;
     this.#zone = zone;
+    this.#bytesAt = ports.bytesAt;
     this.#defaultDatum = info.defaultVal;
   }
 
@@ -83,7 +95,7 @@ export class ColumnReader {
       case "int":
         return readCellInt(bytes, start, end, this.unsigned);
       case "bytes":
-        return keyFromRange(bytes, start, end);
+        return this.#bytesAt(bytes, start, end);
       case "real": {
         if (end - start !== 8) this.#mismatch();
         const real = readOrderedFloat(
@@ -131,7 +143,7 @@ export class ColumnReader {
       case Flag.Uvarint:
         return this.#fromInt(readUvarint(bytes, at));
       case Flag.CompactBytes:
-        return this.#fromBytes(keyFromRange(bytes, varintEnd(bytes, at), end));
+        return this.#fromBytes(this.#bytesAt(bytes, varintEnd(bytes, at), end));
       case Flag.Bytes:
         return this.#fromBytes(readMemcomparable(bytes, at, end));
       default:

@@ -28,7 +28,7 @@ export function indexLookup(
   const { stack, tables, snapshot, mayLookUp, attempt } = environment;
   environment.protectLookups();
   const pairs = new Pairs();
-  const found = new TableRows(pairs, table.columns, table.primaryColumnIds, context.zone);
+  const found = new TableRows(pairs, table.columns, table.primaryColumnIds, context);
   const reader = new MvccReader(stackView(stack, tables));
   const options = readOptionsOf(table.columns);
   const handleAt = types.indexOf(ENCODED_HANDLE);

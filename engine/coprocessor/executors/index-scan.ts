@@ -1,7 +1,13 @@
 /** The columns of index entries: the indexed ones, then the handle, then the partition. */
 import { keyFromRange } from "../../base/bytes.ts";
 import type { IndexScan } from "../../protocol/gen/tipb.ts";
-import { ColumnId, type ColumnReader, columnReaders, readCellInt } from "../codec/column-reader.ts";
+import {
+  ColumnId,
+  type ColumnReader,
+  columnReaders,
+  type Decoding,
+  readCellInt,
+} from "../codec/column-reader.ts";
 import { Flag, skipDatums } from "../codec/datum.ts";
 import { IndexValue, PARTITION_FLAG } from "../codec/index-value.ts";
 import { bigEndianWord, intOfWords, readOrderedInt } from "../codec/numbers.ts";
@@ -9,7 +15,6 @@ import { Cell } from "../codec/row.ts";
 import { INDEX_DATUMS_AT, orderedInt, TABLE_ID_AT } from "../codec/table-keys.ts";
 import { reject } from "../failure.ts";
 import type { Pairs } from "../../mvcc/read/pairs.ts";
-import type { Zone } from "../evaluation/zone.ts";
 import { type FieldType, fieldType, MysqlType } from "../types/field-type.ts";
 import type { Int } from "../types/integer.ts";
 import type { Column, Value } from "../types/value.ts";
@@ -36,10 +41,10 @@ export class IndexRows implements ColumnSource {
   constructor(
     pairs: Pairs,
     { columns, primaryColumnIds }: IndexScan,
-    zone: Zone,
+    decoding: Decoding,
     isForLookup: boolean,
   ) {
-    const readers = columnReaders(columns, zone);
+    const readers = columnReaders(columns, decoding);
     const last = readers.findLastIndex(
       ({ id }) => id !== ColumnId.PhysicalTable && id !== ColumnId.Partition,
     );

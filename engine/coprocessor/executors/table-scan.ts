@@ -1,7 +1,12 @@
 /** The columns of table rows. */
 import type { ColumnInfo } from "../../protocol/gen/tipb.ts";
 import type { ByteWriter } from "../../base/byte-writer.ts";
-import { ColumnId, type ColumnReader, columnReaders } from "../codec/column-reader.ts";
+import {
+  ColumnId,
+  type ColumnReader,
+  columnReaders,
+  type Decoding,
+} from "../codec/column-reader.ts";
 import { skipDatums } from "../codec/datum.ts";
 import { readOrderedInt } from "../codec/numbers.ts";
 import { Cell, datumOffsets, ROW_FORMAT_2 } from "../codec/row.ts";
@@ -9,7 +14,6 @@ import { HANDLE_AT, TABLE_ID_AT } from "../codec/table-keys.ts";
 import { reject } from "../failure.ts";
 import type { ReadOptions } from "../../mvcc/read/point.ts";
 import type { Pairs } from "../../mvcc/read/pairs.ts";
-import type { Zone } from "../evaluation/zone.ts";
 import type { FieldType } from "../types/field-type.ts";
 import { intOf } from "../types/integer.ts";
 import type { Column, Value } from "../types/value.ts";
@@ -35,10 +39,10 @@ export class TableRows implements ColumnSource {
     pairs: Pairs,
     columns: readonly ColumnInfo[],
     handleIds: readonly number[],
-    zone: Zone,
+    decoding: Decoding,
   ) {
     this.#pairs = pairs;
-    this.#readers = columnReaders(columns, zone);
+    this.#readers = columnReaders(columns, decoding);
     this.#handleIds = handleIds;
     this.types = this.#readers.map(({ type }) => type);
     this.#batch = new Batch(columns.length, this);
@@ -72,14 +76,18 @@ export class TableRows implements ColumnSource {
   }
 
   copyBytes(offset: number, row: number, out: ByteWriter): boolean {
+    const cell = this.cellAt(offset, row);
+    if (cell !== undefined) out.copy(this.#pairs.buffers[row]!, cell.start, cell.end);
+    return cell !== undefined;
+  }
+
+  /** Where the row's buffer has the value as a cell, if it does. Valid until the next call. */
+  cellAt(offset: number, row: number): Cell | undefined {
     const bytes = this.#pairs.buffers[row]!;
     const start = this.#pairs.starts[row]!;
     const end = this.#pairs.ends[row]!;
-    const cell = this.#cell;
-    if (start === end || bytes[start] !== ROW_FORMAT_2) return false;
-    if (!cell.find(bytes, start, end, this.#readers[offset]!.id)) return false;
-    out.copy(bytes, cell.start, cell.end);
-    return true;
+    if (start === end || bytes[start] !== ROW_FORMAT_2) return undefined;
+    return this.#cell.find(bytes, start, end, this.#readers[offset]!.id) ? this.#cell : undefined;
   }
 
   #fromKey(reader: ColumnReader, row: number): Value {

@@ -193,6 +193,59 @@ test("ANALYZE counts all rows, and samples by number or by rate", () => {
   );
 });
 
+test("ANALYZE samples strings as they are stored, and hashes them without padding", () => {
+  const texts = ["a", "a  ", "", " ", "b".repeat(200), null];
+  const cellsOf = (text: string | null): Uint8Array =>
+    text === null
+      ? Uint8Array.of(128, 0, 0, 0, 1, 0, 2)
+      : concatBytes([Uint8Array.of(128, 0, 1, 0, 0, 0, 2, text.length, 0), keyToBytes(Key(text))]);
+  const datumOf = (text: string | null): Uint8Array => {
+    if (text === null) return Uint8Array.of(0);
+    const size = 2 * text.length;
+    const head = size < 128 ? [2, size] : [2, size | 128, size >> 7];
+    return concatBytes([Uint8Array.from(head), keyToBytes(Key(text))]);
+  };
+  const cluster = new TableCluster(1, {});
+  cluster.commit(texts.map((text, id) => mutation(Op.Put, keyOfRow(id), cellsOf(text))));
+  for (const [collation, how] of [
+    [-46, { sampleRate: 1 }],
+    [-63, { sampleSize: 10 }],
+  ] as const) {
+    const columnsInfo = [tipb.ColumnInfo.make({ columnId: 2, tp: 15, collation })];
+    const colReq = tipb.AnalyzeColumnsReq.make({ columnsInfo, sketchSize: 100, ...how });
+    const plan = tipb.AnalyzeReq.make({ tp: tipb.AnalyzeType.TypeFullSampling, colReq });
+    const result = tipb.AnalyzeColumnsResp.decode(
+      cluster.query({ tp: RequestType.Analyze, data: tipb.AnalyzeReq.encode(plan) }).data,
+    );
+    assert.ok(result.ok);
+    const { samples, fmSketch, nullCounts } = result.value.rowCollector!;
+    assert.equal(
+      samples.map(({ row }) => row.map((datum) => datum.toHex()).join()).sort(),
+      texts.map((text) => datumOf(text).toHex()).sort(),
+    );
+    assert.ok(samples.every(({ weight }) => weight > 0 === "sampleSize" in how));
+    const hashes = texts
+      .filter((text) => text !== null)
+      .map((text) => datumOf(collation === -46 ? text.trimEnd() : text))
+      .map((datum) => BigInt(hashBytes(datum, 0, datum.length)));
+    assert.equal([fmSketch[0]!.hashset, nullCounts], [[...new Set(hashes)], [1]]);
+  }
+});
+
+test("a sketch keeps each hash that its mask admits once, in the order of arrival", () => {
+  const hashes = Array.from({ length: 5000 }, (_, i) =>
+    hashBytes(Uint8Array.of((i % 3000) >> 8, i % 3000), 0, 2),
+  );
+  for (const maxSize of [1, 7, 8, 100, 10_000]) {
+    const sketch = new DistinctSketch(maxSize, new Meter(1 << 20));
+    for (const hash of hashes) sketch.add(hash);
+    const { mask, hashset } = sketch.toMessage();
+    const admitted = [...new Set(hashes.map(BigInt))].filter((hash) => (hash & mask) === 0n);
+    assert.equal(hashset, admitted);
+    assert.ok(hashset.length <= maxSize + 1);
+  }
+});
+
 test("a sketch estimates distinct values, and a histogram merges buckets as it fills", () => {
   const sketch = new DistinctSketch(2000, new Meter(1 << 20));
   for (let i = 0; i < 100_000; i++) sketch.add(hashBytes(Uint8Array.of(i >> 16, i >> 8, i), 0, 3));

@@ -1,4 +1,9 @@
+import * as fc from "fast-check";
 import * as assert from "uvu/assert";
+import { EvalBudget } from "../../../../engine/coprocessor/evaluation/budget.ts";
+import { collationOf } from "../../../../engine/coprocessor/text/collation.ts";
+import { compileLike } from "../../../../engine/coprocessor/text/like.ts";
+import { platformPorts } from "../../../../server/coprocessor/ports.ts";
 import { suite } from "../../../harness.ts";
 import {
   DECIMAL,
@@ -39,6 +44,31 @@ test("LIKE matches characters, escapes and collations", () => {
   assert.is(evaluate(call("LikeSig", { ...INT, collate: -63 }, "é", "_", 92n)), "0");
   assert.is(evaluate(call("LikeSig", { ...INT, collate: -45 }, "É%", "e|%", 124n)), "1");
   assert.is(evaluate(call("LikeSig", INT, "a ", "a", 92n)), "0");
+});
+
+test("LIKE finds by searching what it finds by steps, also among invalid bytes", async () => {
+  const pieces = ["a", "b", "\xc3\xa9", "\xc3", "\xa9", "\xef\xbf\xbd", "%", "%", "_", "\\"];
+  const anyText = (maxLength: number) =>
+    fc.string({ unit: fc.constantFrom(...pieces), maxLength, size: "max" });
+  await fc.assert(
+    fc.property(anyText(4), anyText(16), fc.constantFrom(-46, -63, -249), (middle, text, id) => {
+      const searching = collationOf(id, platformPorts);
+      const stepping = { ...searching, caseInsensitive: true };
+      for (const pattern of [middle, `%${middle}`, `%${middle}%`, `%${text.slice(3)}`]) {
+        const [found, wanted] = [searching, stepping].map((collation) =>
+          compileLike(pattern, 92, collation, new EvalBudget())(text),
+        );
+        assert.is(found, wanted, pattern);
+      }
+    }),
+    { numRuns: 3000 },
+  );
+});
+
+test("the platform makes a string of any bytes, whether they are few or many", () => {
+  const bytes = Uint8Array.from({ length: 300 }, (_, i) => i).subarray(2);
+  for (const end of [3, 10, 298])
+    assert.is(platformPorts.bytesAt(bytes, 3, end), String.fromCharCode(...bytes.subarray(3, end)));
 });
 
 test("regular expressions take positions, occurrences and match types", () => {
