@@ -152,7 +152,10 @@ class Scan {
     const { reverse } = this.#range;
     const [lower, upper] = reverse ? [to, from] : [from, to];
     this.#row = 0;
-    if (!checksLocks(this.#snapshot)) return void this.#takeBefore(undefined);
+    if (!checksLocks(this.#snapshot)) {
+      this.#takeBefore(undefined);
+      return undefined;
+    }
     const locks = this.#reader.view.cursor("lock", { lower, upper });
     if (reverse) locks.seekBefore(upper);
     else locks.seek(lower);

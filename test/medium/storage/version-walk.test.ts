@@ -193,7 +193,11 @@ test("the coprocessor's batches agree with point reads, up to the first refusal"
       for (const [scan, work] of scans) {
         const request = { ...scan, limit: KEYS.length, keyOnly: false };
         const all = expected(data, request);
-        const source = { ...data, snapshot: snapshotOf(scan.context, scan.version) };
+        const source = {
+          stack: data.stack,
+          tables: data.tables,
+          snapshot: snapshotOf(scan.context, scan.version),
+        };
         const options = { keyOnly: false, needCommitTs: false, descending: scan.reverse };
         const { start, end } = rangeOf(scan);
         const halves = [
