@@ -1,13 +1,12 @@
 /** A growing buffer. */
 import { type Key, writeKey } from "./bytes.ts";
-
-/** Up to this length a loop copies faster than `set`. */
-const SHORT = 48;
+import { RangeCopier } from "./range-copier.ts";
 
 export class ByteWriter {
   bytes: Uint8Array = new Uint8Array(1024);
   view: DataView = new DataView(this.bytes.buffer);
   length = 0;
+  readonly #copier = new RangeCopier();
 
   /** Appends `count` bytes for the caller to fill, and returns their offset. Replaces `bytes`. */
   reserve(count: number): number {
@@ -29,10 +28,8 @@ export class ByteWriter {
   }
 
   copy(from: Uint8Array, start: number = 0, end: number = from.length): void {
-    let at = this.reserve(end - start);
-    const { bytes } = this;
-    if (end - start > SHORT) bytes.set(from.subarray(start, end), at);
-    else for (let i = start; i < end; i++) bytes[at++] = from[i]!;
+    const at = this.reserve(end - start);
+    this.#copier.copy(from, start, end, this.bytes, this.view, at);
   }
 
   /** Returns a copy of the contents and empties the buffer. */

@@ -1,6 +1,7 @@
 /** Estimates the sizes of messages without encoding them. */
 import type { Key } from "../base/bytes.ts";
 import type { KvPair, LockInfo, PrewriteRequest } from "./gen/kvrpcpb.ts";
+import { batchesOf } from "./pair-batches.ts";
 
 /** The allowance for the tag and length of a field. */
 const FIELD_BYTES = 4;
@@ -8,11 +9,34 @@ const FIELD_BYTES = 4;
 /** The approximate encoded size of any response. */
 export function responseBytes(response: unknown): number {
   // Gets and scans are nearly all calls, and need no walk over their fields.
-  const reply = response as { value?: Uint8Array; kvs?: KvPair[]; pairs?: KvPair[] };
+  const reply = response as { value?: Uint8Array };
   if (reply.value !== undefined) return reply.value.length;
-  const pairs = reply.kvs ?? reply.pairs;
-  return pairs === undefined ? fieldBytes(response) : pairsBytes(pairs, 2 * FIELD_BYTES);
+  return hasPairs(reply) ? replyPairsBytes(reply, 2 * FIELD_BYTES) : fieldBytes(response);
 }
+
+/** A reply with a list of pairs. The following functions make no objects for those in batches. */
+export type PairsReply =
+  { readonly kvs: readonly KvPair[] } | { readonly pairs: readonly KvPair[] };
+
+export const hasPairs = (response: object): response is PairsReply =>
+  "pairs" in response || "kvs" in response;
+
+export const pairsOfReply = (reply: PairsReply): readonly KvPair[] =>
+  "kvs" in reply ? reply.kvs : reply.pairs;
+
+export const pairCount = (reply: PairsReply): number =>
+  batchesOf(reply)?.reduce((sum, { count }) => sum + count, 0) ?? pairsOfReply(reply).length;
+
+/** As `payloadBytes`. */
+export const replyPayloadBytes = (reply: PairsReply): number =>
+  batchesOf(reply)?.reduce((sum, { keys, valueBytes }) => sum + keys.length + valueBytes, 0) ??
+  payloadBytes(pairsOfReply(reply));
+
+/** As `pairsBytes`. */
+export const replyPairsBytes = (reply: PairsReply, extraBytes: number): number =>
+  batchesOf(reply) === undefined
+    ? pairsBytes(pairsOfReply(reply), extraBytes)
+    : replyPayloadBytes(reply) + extraBytes * pairCount(reply);
 
 /** Keys and values only. */
 export function payloadBytes(pairs: readonly Pick<KvPair, "key" | "value">[]): number {

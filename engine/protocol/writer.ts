@@ -9,6 +9,8 @@
 import { writeKey } from "../base/bytes.ts";
 import type { Key } from "../base/bytes.ts";
 import { assert } from "../base/assert.ts";
+import { RangeCopier } from "../base/range-copier.ts";
+import { batchesOf, type PairBatch, valueAt } from "./pair-batches.ts";
 import { utf8Size, writeUtf8 } from "./utf8.ts";
 
 /** The last `size` bytes of `buffer` are written. */
@@ -35,6 +37,9 @@ const LEAST_GAP_BYTES = 32 << 10;
 const FIRST_CAPACITY = 64;
 const GROWTH = 8;
 const TWO_32 = 4_294_967_296;
+/** The tags of `KvPair.key` and `KvPair.value`. */
+const PAIR_KEY_TAG = 2 * 8 + 2;
+const PAIR_VALUE_TAG = 3 * 8 + 2;
 
 export function createWriter(capacity: number = FIRST_CAPACITY): Writer {
   return { buffer: new Uint8Array(capacity), size: 0, gaps: undefined };
@@ -192,6 +197,52 @@ export function stringField(w: Writer, tag: number, value: string): void {
   writeUtf8(value, w.buffer, at);
   uint32(w, size);
   uint32(w, tag);
+}
+
+/** Writes the pairs of `message` as a repeated field. False unless it holds them in batches. */
+export function batchedPairs(w: Writer, tag: number, message: object): boolean {
+  const batches = batchesOf(message);
+  if (batches === undefined) return false;
+  assert(tag < 0x80, "the tag of the pairs takes one byte");
+  for (let i = batches.length - 1; i >= 0; i--) pairBatch(w, tag, batches[i]!);
+  return true;
+}
+
+function pairBatch(w: Writer, tag: number, batch: PairBatch): void {
+  const { keys, keyOffsets, buffers, starts, ends } = batch;
+  const copier = new RangeCopier();
+  let viewed: Uint8Array | undefined;
+  let words: DataView | undefined;
+  for (let row = batch.count - 1; row >= 0; row--) {
+    const keyLength = keyOffsets[row + 1]! - keyOffsets[row]!;
+    const valueLength = ends[row]! - starts[row]!;
+    const size = bytesFieldSize(keyLength) + bytesFieldSize(valueLength);
+    const isLarge = valueLength >= LEAST_GAP_BYTES;
+    if (isLarge) plainBytes(w, valueAt(batch, row));
+    let at = reserve(w, 1 + size32(size) + size - (isLarge ? valueLength : 0));
+    const { buffer } = w;
+    if (buffer !== viewed) words = new DataView(buffer.buffer, buffer.byteOffset, buffer.length);
+    viewed = buffer;
+    at = fieldHead(buffer, at, tag, size);
+    if (keyLength > 0) at = fieldHead(buffer, at, PAIR_KEY_TAG, keyLength);
+    for (let from = keyOffsets[row]!, end = at + keyLength; at < end;)
+      buffer[at++] = keys.bytes[from++]!;
+    if (valueLength > 0) at = fieldHead(buffer, at, PAIR_VALUE_TAG, valueLength);
+    if (!isLarge) copier.copy(buffers[row]!, starts[row]!, ends[row]!, buffer, words!, at);
+  }
+}
+
+/** For a tag of one byte. An empty field is left out. */
+const bytesFieldSize = (length: number): number => (length === 0 ? 0 : 1 + size32(length) + length);
+
+/** Writes a tag of one byte and a length forwards from `at`. Returns the offset behind them. */
+function fieldHead(buffer: Uint8Array, at: number, tag: number, length: number): number {
+  let to = at;
+  let rest = length;
+  buffer[to++] = tag;
+  for (; rest >= 0x80; rest >>>= 7) buffer[to++] = rest | 0x80;
+  buffer[to] = rest;
+  return to + 1;
 }
 
 /** The varint of a 64-bit word given as two unsigned halves. */

@@ -3,8 +3,8 @@
  * for each process. It counts jobs and the messages between stores itself, because only it sees
  * their slices and their encoded sizes.
  */
-import type { DataFile, KvPair } from "../protocol/gen/kvrpcpb.ts";
-import { payloadBytes, responseBytes } from "../protocol/sizes.ts";
+import type { DataFile } from "../protocol/gen/kvrpcpb.ts";
+import { hasPairs, replyPayloadBytes, responseBytes } from "../protocol/sizes.ts";
 import type { RaftEnvelope, StoreMessage } from "../region/types.ts";
 import { lengthOf } from "../storage/backup-file/format.ts";
 import { countMessage, countWrites } from "../storage/io-counts.ts";
@@ -23,8 +23,6 @@ interface Response {
   readonly file?: DataFile;
   readonly value?: Uint8Array;
   readonly data?: Uint8Array;
-  readonly pairs?: readonly KvPair[];
-  readonly kvs?: readonly KvPair[];
 }
 
 export function causeOfJob(job: Job): Cause {
@@ -79,8 +77,7 @@ export class IoMeter {
     if (bytes !== undefined) return countMessage(counts.request, bytes.length);
     const { file } = response;
     if (file !== undefined) return countMessage(counts.backup, lengthOf(file.buffers));
-    const pairs = response.pairs ?? response.kvs;
-    countMessage(counts.request, pairs === undefined ? 0 : payloadBytes(pairs));
+    countMessage(counts.request, hasPairs(response) ? replyPayloadBytes(response) : 0);
   }
 
   #countOfRaft({ to, message }: RaftEnvelope): IoCount {

@@ -350,9 +350,11 @@ function emitWriteField(field) {
   return [`if (${test}) { ${writeValue(kind, number, value)} }`];
 }
 
-function emitWriteRepeated({ kind, number, name }, value) {
+function emitWriteRepeated({ kind, number, batched }, value) {
   const each = (body) => [`for (let i = ${value}.length - 1; i >= 0; i--) {`, body, `}`];
-  if (!packable(kind)) return each(writeValue(kind, number, `${value}[i]!`));
+  const unpacked = each(writeValue(kind, number, `${value}[i]!`));
+  if (batched) return [`if (!writer.batchedPairs(w, ${tagOf(number, 2)}, m)) {`, ...unpacked, `}`];
+  if (!packable(kind)) return unpacked;
   return [
     `if (${value}.length !== 0) {`,
     `const before = w.size;`,

@@ -143,6 +143,7 @@ function fieldOf(field, context) {
     number: field.id,
     comment: field.comment ?? undefined,
     repeated: field.repeated,
+    batched: field.options?.["(rutile.batched)"] === true,
     optional: oneof?.isProto3Optional === true,
     oneof: oneof && !oneof.isProto3Optional ? camelCase(oneof.name) : undefined,
     mapKey: field.map ? kindOf(field.keyType, undefined, field, context) : undefined,

@@ -7,7 +7,7 @@ import {
   type ScanLockRequest,
   ScanLockResponse,
   type ScanRequest,
-  ScanResponse,
+  type ScanResponse,
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { KvView } from "../../storage/view.ts";
 import { type Answer, answer } from "../answer.ts";
@@ -54,8 +54,7 @@ export const scanData = (
     }
     const changedAfter = request.withTimestamps ? Timestamp(request.changedAfter) : undefined;
     const range = { lower, upper, limit, keyOnly, reverse, sampleStep, changedAfter };
-    const pairs = scan(reader, snapshotOf(context, version, oracleMs), range, progress);
-    return pairs.ok ? done(ScanResponse.make({ pairs: pairs.value })) : pairs;
+    return scan(reader, snapshotOf(context, version, oracleMs), range, progress);
   });
 
 /** The locks of transactions that started at or before `max_version`, of every type. */

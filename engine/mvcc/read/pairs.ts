@@ -1,15 +1,14 @@
-/** A batch of user keys with their visible values. One is reused for all batches of a request. */
-import { type Key, keyFromRange } from "../../base/bytes.ts";
+/** A batch of user keys with their visible values. A walk reuses one for all its batches. */
+import { EMPTY_BYTES, type Key, keyFromRange } from "../../base/bytes.ts";
 import { ByteWriter } from "../../base/byte-writer.ts";
+import type { PairBatch } from "../../protocol/pair-batches.ts";
 import { encodeKey } from "../keys.ts";
 import type { Write } from "../record/write.ts";
 
-export class Pairs {
+export class Pairs implements PairBatch {
   count = 0;
-  /** Key `i` lies between `keyOffsets[i]` and `keyOffsets[i + 1]`. */
   readonly keys: ByteWriter = new ByteWriter();
   readonly keyOffsets: number[] = [0];
-  /** Value `i` is a range of `buffers[i]`: a block, or a chunk of a memtable. */
   readonly buffers: Uint8Array[] = [];
   readonly starts: number[] = [];
   readonly ends: number[] = [];
@@ -38,6 +37,13 @@ export class Pairs {
     this.valueBytes += end - start;
   }
 
+  dropValues(): void {
+    this.buffers.fill(EMPTY_BYTES);
+    this.starts.fill(0);
+    this.ends.fill(0);
+    this.valueBytes = 0;
+  }
+
   /** Removes the first `length` bytes of each key. */
   stripPrefixes(length: number): void {
     const { keys, keyOffsets, count } = this;
@@ -56,13 +62,5 @@ export class Pairs {
 
   encodedKey(row: number): Key {
     return encodeKey(this.key(row));
-  }
-
-  /** A view of the stored bytes. */
-  value(row: number): Uint8Array {
-    const buffer = this.buffers[row]!;
-    const start = this.starts[row]!;
-    const end = this.ends[row]!;
-    return end - start === buffer.length ? buffer : buffer.subarray(start, end);
   }
 }

@@ -6,11 +6,12 @@
 import { EMPTY_BYTES, type Key, keyAfter } from "../../base/bytes.ts";
 import { isEmptyRange, type KeyRange } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
-import { KvPair } from "../../protocol/gen/kvrpcpb.ts";
+import { KvPair, ScanResponse } from "../../protocol/gen/kvrpcpb.ts";
+import { pairAt, scanResponseOf } from "../../protocol/pair-batches.ts";
 import { ReadBudget } from "../../storage/read-budget.ts";
 import { afterVersions, decodeKey, isRecordKey, keyOfVersion } from "../keys.ts";
 import { type Outcome, done, refused } from "../outcome.ts";
-import { keyErrorOf } from "../refusal.ts";
+import { keyErrorOf, type Refusal } from "../refusal.ts";
 import type { Pairs } from "./pairs.ts";
 import { foundInLock, isReadable, type ReadOptions } from "./point.ts";
 import type { MvccReader } from "./reader.ts";
@@ -61,24 +62,27 @@ export function scan(
   snapshot: Snapshot,
   range: ScanRange,
   progress: ScanProgress = { budget: new ReadBudget(Infinity), seen: 0, rest: undefined },
-): Outcome<readonly KvPair[]> {
-  if (range.limit <= 0 || isEmptyRange({ start: range.lower, end: range.upper })) return done([]);
-  return new Scan(reader, snapshot, range, progress).run();
+): Outcome<ScanResponse> {
+  if (range.limit <= 0 || isEmptyRange({ start: range.lower, end: range.upper }))
+    return done(ScanResponse.make());
+  const slice = new Scan(reader, snapshot, range, progress);
+  const refusal = slice.run();
+  return refusal === undefined ? done(slice.response()) : refused(refusal);
 }
 
 /** Pair number `row` of a batch, as a reply has it. */
 export function pairOf(pairs: Pairs, row: number, { keyOnly, needCommitTs }: ReadOptions): KvPair {
-  const write = pairs.writes.size > 0 ? pairs.writes.get(row) : undefined;
-  return {
-    error: undefined,
-    key: pairs.key(row),
-    value: keyOnly ? EMPTY_BYTES : pairs.value(row),
+  const pair = pairAt(pairs, row);
+  const write = pairs.writes.get(row);
+  if (write === undefined && !keyOnly) return pair;
+  return KvPair.make({
+    key: pair.key,
+    value: keyOnly ? EMPTY_BYTES : pair.value,
     commitTs: needCommitTs ? pairs.commitTimestamps[row]! : 0n,
-    expiresAt: 0,
     startTs: needCommitTs ? write!.startTs : 0n,
     isDeleted: write?.type === "delete",
     expiresAtMs: write?.expiresAtMs ?? 0,
-  };
+  });
 }
 
 class Scan {
@@ -89,6 +93,8 @@ class Scan {
   readonly #options: WalkOptions;
   readonly #walk: VersionWalk;
   readonly #found: KvPair[] = [];
+  /** True if the walk's batch is all that was found, and `#found` is still without it. */
+  #isBatchKept = false;
   /** The next pair of the walk's batch. */
   #row = 0;
   /** The last encoded key at which a lock has taken the place of the versions. */
@@ -108,7 +114,15 @@ class Scan {
     this.#walk.inside = progress.inside;
   }
 
-  run(): Outcome<readonly KvPair[]> {
+  /** After `run`. */
+  response(): ScanResponse {
+    const { pairs } = this.#walk;
+    if (!this.#isBatchKept) return ScanResponse.make({ pairs: this.#found });
+    if (this.#range.keyOnly) pairs.dropValues();
+    return scanResponseOf([pairs], false);
+  }
+
+  run(): Refusal | undefined {
     const [walk, progress, found] = [this.#walk, this.#progress, this.#found];
     const { filter, pairs } = walk;
     const { lower, upper, limit, reverse, sampleStep } = this.#range;
@@ -119,21 +133,25 @@ class Scan {
       const from = walk.position;
       filter.begin((limit - found.length) * Math.max(sampleStep, 1), stopAt - budget.used);
       const hasArrived = walk.readTo(bound) && !filter.isFull;
-      if (this.#reader.damage !== undefined) return done(found);
+      if (this.#reader.damage !== undefined) return undefined;
       const newerKey = filter.conflict && keyOfVersion(filter.conflict);
       const lastKey = newerKey ?? (filter.isFull ? pairs.encodedKey(pairs.count - 1) : undefined);
       const to = lastKey === undefined ? walk.position : positionAfter(lastKey, reverse);
-      const unchecked = this.#takeBatch(from, hasArrived ? bound : to);
-      if (found.length === limit || this.#reader.damage !== undefined) return done(found);
-      if (unchecked === undefined && hasArrived) return done(found);
+      const unchecked = this.#takeLocks(from, hasArrived ? bound : to);
+      const isLast = hasArrived || pairs.count === limit || budget.used >= stopAt;
+      this.#isBatchKept = isLast && unchecked === undefined && this.#isPlain();
+      if (!this.#isBatchKept) this.#takeBefore(unchecked);
+      if (found.length === limit || (this.#isBatchKept && pairs.count === limit)) return undefined;
+      if (this.#reader.damage !== undefined) return undefined;
+      if (unchecked === undefined && hasArrived) return undefined;
       if (unchecked === undefined && newerKey !== undefined && newerKey !== this.#lockedKey)
-        return refused(filter.refusal!);
-      const next = this.#beyondLock(unchecked ?? to);
+        return filter.refusal;
+      const next = unchecked === undefined ? this.#beyondLock(to) : this.#resumeAt(unchecked);
       if (next !== walk.position || newerKey !== undefined) walk.moveTo(next);
       if (unchecked === undefined && budget.used < stopAt) continue;
       progress.rest = reverse ? { start: lower, end: next } : { start: next, end: upper };
       progress.inside = walk.inside;
-      return done(found);
+      return undefined;
     }
   }
 
@@ -144,18 +162,28 @@ class Scan {
     return beyond > position ? beyond : position;
   }
 
+  /** Where the scan continues if the budget has stopped its lock cursor at the key `unchecked`. */
+  #resumeAt(unchecked: Key): Key {
+    if (!this.#range.reverse) return this.#beyondLock(unchecked);
+    // A raw key may be a prefix of keys that have been taken.
+    return isRecordKey("lock", unchecked) ? afterVersions(unchecked) : keyAfter(unchecked);
+  }
+
+  /** Whether the reply would have exactly the keys and values of the walk's batch. */
+  #isPlain(): boolean {
+    const isFirst = this.#found.length === 0 && this.#lockedKey === undefined;
+    return isFirst && this.#range.sampleStep === 0 && this.#walk.pairs.writes.size === 0;
+  }
+
   /**
-   * Takes the walk's pairs, and the locks between the positions `from` and `to`. If the budget ends
-   * among the locks, the result is the position up to which both were taken.
+   * Checks the locks between the positions `from` and `to`, and takes the pairs up to the last one
+   * that is in the way. If the budget ends among the locks, the result is the first unchecked key.
    */
-  #takeBatch(from: Key, to: Key): Key | undefined {
+  #takeLocks(from: Key, to: Key): Key | undefined {
     const { reverse } = this.#range;
     const [lower, upper] = reverse ? [to, from] : [from, to];
     this.#row = 0;
-    if (!checksLocks(this.#snapshot)) {
-      this.#takeBefore(undefined);
-      return undefined;
-    }
+    if (!checksLocks(this.#snapshot)) return undefined;
     const locks = this.#reader.view.cursor("lock", { lower, upper });
     if (reverse) locks.seekBefore(upper);
     else locks.seek(lower);
@@ -164,11 +192,7 @@ class Scan {
       if (reverse) locks.previous();
       else locks.next();
     }
-    const { stoppedAt } = locks;
-    this.#takeBefore(stoppedAt);
-    if (stoppedAt === undefined || !reverse) return stoppedAt;
-    // A raw key may be a prefix of keys that have been taken.
-    return isRecordKey("lock", stoppedAt) ? afterVersions(stoppedAt) : keyAfter(stoppedAt);
+    return locks.stoppedAt;
   }
 
   /**

@@ -1,6 +1,7 @@
 /** What admission reads from a request and its reply. `store-methods.ts` has the costs. */
 import type { Kind } from "../../protocol/cost.ts";
 import type { Response as CoprocessorResponse } from "../../protocol/gen/coprocessor.ts";
+import { hasPairs, pairCount } from "../../protocol/sizes.ts";
 import { readWork, writeWork } from "../../protocol/work.ts";
 
 /** A request of this much work gains little from sharing its step with others. */
@@ -11,9 +12,10 @@ export const isRead = (kind: Kind): boolean => kind === "read" || kind === "scan
 
 /** The work that a read has taken, judged by its reply of `bytes`. */
 export function workOfReply(response: unknown, bytes: number): number {
-  const reply = response as Partial<CoprocessorResponse> & { kvs?: unknown[]; pairs?: unknown[] };
-  const keys =
-    (reply.kvs ?? reply.pairs)?.length ?? reply.execDetailsV2?.scanDetailV2?.processedVersions;
+  const reply = response as Partial<CoprocessorResponse>;
+  const keys = hasPairs(reply)
+    ? pairCount(reply)
+    : reply.execDetailsV2?.scanDetailV2?.processedVersions;
   return readWork(1, keys ?? 1, bytes);
 }
 

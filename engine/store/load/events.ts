@@ -2,7 +2,7 @@
 import type { Ticket } from "../../base/ids.ts";
 import { isBackupScan } from "../../protocol/request-source.ts";
 import type { TikvCall, TikvReply } from "../../protocol/services.ts";
-import { itemBytes, payloadBytes } from "../../protocol/sizes.ts";
+import { hasPairs, itemBytes, pairCount, replyPayloadBytes } from "../../protocol/sizes.ts";
 import { STORE_METHODS } from "../../protocol/store-methods.ts";
 import type { StoreEffect, StoreInput } from "../types.ts";
 import type { FlowEvent } from "./state.ts";
@@ -88,8 +88,7 @@ function addReply(flow: StepFlow, ticket: Ticket, { method, response }: TikvRepl
   if (type === undefined || type === "write") return;
   const result = (keys: number, bytes: number): void =>
     flow.add("result", ticket, 0, undefined, keys, bytes);
-  if ("kvs" in response) return result(response.kvs.length, payloadBytes(response.kvs));
-  if ("pairs" in response) return result(response.pairs.length, payloadBytes(response.pairs));
+  if (hasPairs(response)) return result(pairCount(response), replyPayloadBytes(response));
   if (method !== "Coprocessor") return result(1, "value" in response ? response.value.length : 0);
   const scanned = response.execDetailsV2?.scanDetailV2;
   result(scanned?.processedVersions ?? 0, scanned?.processedVersionsSize ?? 0);

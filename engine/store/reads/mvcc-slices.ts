@@ -14,6 +14,7 @@ import {
   MvccGetByStartTsResponse,
   MvccInfo,
 } from "../../protocol/gen/kvrpcpb.ts";
+import { pairCount } from "../../protocol/sizes.ts";
 import {
   afterStop,
   boundsOf,
@@ -65,7 +66,7 @@ export function mvccSlice(
         ? countData(view, request, boundsOf(input), limit, progress)
         : scanData(view, { ...request, limit }, boundsOf(input), progress, oracleMs).response;
       const { rest, inside, seen } = progress;
-      const count = at.count + response.pairs.length + response.omitted;
+      const count = at.count + pairCount(response) + response.omitted;
       const next = rest === undefined ? undefined : { ...at, rest, inside, seen, count };
       return { fragment: { method, response }, next, emptyRanges: emptyRanges.found };
     }

@@ -1,8 +1,9 @@
 /** The fragments of a reply that slices produce: their size, and how they are joined. */
 import { type KvPair, type LockInfo, MvccInfo } from "../../protocol/gen/kvrpcpb.ts";
 import type { ScanResponse } from "../../protocol/gen/kvrpcpb.ts";
+import { batchesOf, scanResponseOf } from "../../protocol/pair-batches.ts";
 import type { TikvReply } from "../../protocol/services.ts";
-import { lockBytes, pairsBytes } from "../../protocol/sizes.ts";
+import { hasPairs, lockBytes, pairsOfReply, replyPairsBytes } from "../../protocol/sizes.ts";
 
 /** A persistent list, newest fragment first. */
 export interface ReplyFragments {
@@ -34,7 +35,8 @@ export function isFailure(fragment: TikvReply): boolean {
 }
 
 export function replyBytes(fragment: TikvReply): number {
-  let bytes = pairsBytes(pairsOf(fragment), ITEM_BYTES);
+  const { response } = fragment;
+  let bytes = hasPairs(response) ? replyPairsBytes(response, ITEM_BYTES) : 0;
   for (const lock of locksOf(fragment)) bytes += lockBytes(lock, ITEM_BYTES);
   for (const { shortValue } of infoOf(fragment)?.writes ?? [])
     bytes += ITEM_BYTES + shortValue.length;
@@ -52,12 +54,16 @@ export function joinFragments(fragments: ReplyFragments, hasMore: boolean): Tikv
   switch (last.method) {
     case "RawScan":
       return withFields(last, { kvs: all.flatMap(pairsOf), hasMore });
-    case "KvScan":
+    case "KvScan": {
+      const batches = all.map(({ response }) => batchesOf(response));
+      if (batches.every((some) => some !== undefined))
+        return { method: "KvScan", response: scanResponseOf(batches.flat(), hasMore) };
       return withFields(last, {
         pairs: all.flatMap(pairsOf),
         hasMore: hasMore || last.response.hasMore,
         omitted: all.reduce((sum, { response }) => sum + (response as ScanResponse).omitted, 0),
       });
+    }
     case "RawBatchScan":
       return withFields(last, { kvs: all.flatMap(pairsOf) });
     case "RawBatchGet":
@@ -98,7 +104,7 @@ const withFields = <Reply extends TikvReply>(
 });
 
 const pairsOf = ({ response }: TikvReply): readonly KvPair[] =>
-  "kvs" in response ? response.kvs : "pairs" in response ? response.pairs : [];
+  hasPairs(response) ? pairsOfReply(response) : [];
 
 const locksOf = ({ method, response }: TikvReply): readonly LockInfo[] =>
   method === "KvScanLock" ? response.locks : [];

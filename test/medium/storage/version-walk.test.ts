@@ -17,7 +17,8 @@ import { hasExpired, snapshotOf } from "../../../engine/mvcc/read/snapshot.ts";
 import { deleteOfExpired } from "../../../engine/mvcc/read/versions.ts";
 import { keyErrorOf } from "../../../engine/mvcc/refusal.ts";
 import { Context, IsolationLevel, KvPair } from "../../../engine/protocol/gen/kvrpcpb.ts";
-import { ScanRequest, type ScanResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { ScanRequest, ScanResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { valueAt } from "../../../engine/protocol/pair-batches.ts";
 import { ReadBudget } from "../../../engine/storage/read-budget.ts";
 import { mvccSlice } from "../../../engine/store/reads/mvcc-slices.ts";
 import { type Position, START } from "../../../engine/store/reads/slice.ts";
@@ -135,6 +136,8 @@ class Slices {
         this.#empty = withEmpty(this.#empty, range, Timestamp(request.version));
       assert.ok(responses.push(fragment!.response as ScanResponse) < MAX_SLICES, "it advances");
       assert.ok(budget.used < 2 * work + 20_000, `a slice of ${work} has used ${budget.used}`);
+      const response = responses.at(-1)!;
+      assert.equal(ScanResponse.encode(response), ScanResponse.encode({ ...response }));
       position = next;
     }
     return responses;
@@ -212,7 +215,7 @@ test("the coprocessor's batches agree with point reads, up to the first refusal"
             assert.ok(batches < MAX_SLICES, "it advances");
             scanner.next(scan.limit, work);
             for (let row = 0; row < pairs.count; row++)
-              found.push(KvPair.make({ key: pairs.key(row), value: pairs.value(row) }));
+              found.push(KvPair.make({ key: pairs.key(row), value: valueAt(pairs, row) }));
           }
         } catch (error) {
           if (!(error instanceof RequestFailure)) throw error;
