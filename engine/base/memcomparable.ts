@@ -74,14 +74,19 @@ export function isEncodedKey(text: Key): boolean {
 
 /** As `isEncodedKey`, for a range of bytes. */
 export function isEncodedKeyAt(bytes: Uint8Array, start: number, end: number): boolean {
-  const rest = (end - start) % GROUP_ENCODED;
-  const last = end - rest - 1;
-  if ((rest !== 0 && rest !== SUFFIX_BYTES) || last < start) return false;
-  for (let at = start + GROUP; at < last; at += GROUP_ENCODED) if (bytes[at] !== FULL) return false;
-  const padding = FULL - bytes[last]!;
-  if (padding === 0 || padding > GROUP) return false;
-  for (let at = last - padding; at < last; at++) if (bytes[at] !== 0) return false;
-  return true;
+  const keyEnd = encodedKeyEnd(bytes, start, end);
+  return keyEnd === end || keyEnd === end - SUFFIX_BYTES;
+}
+
+/** The offset behind the encoded key that `bytes[start, end)` begins with; beyond `end` if none. */
+export function encodedKeyEnd(bytes: Uint8Array, start: number, end: number): number {
+  // Scans call this for each record, and the bundle does not inline named constants.
+  let marker = start + 8;
+  while (marker < end && bytes[marker] === 0xff) marker += 9;
+  if (marker >= end || bytes[marker]! < 0xf7) return end + 1;
+  let padding = 0;
+  for (let at = marker - (0xff - bytes[marker]!); at < marker; at++) padding |= bytes[at]!;
+  return padding === 0 ? marker + 1 : end + 1;
 }
 
 /**

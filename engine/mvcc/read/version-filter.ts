@@ -7,12 +7,12 @@
  * key shares with its predecessor shows whether it is still the same key.
  */
 import { EMPTY_BYTES, type Key, keyFromRange } from "../../base/bytes.ts";
-import { isEncodedKeyAt, SUFFIX_BYTES } from "../../base/memcomparable.ts";
+import { encodedKeyEnd, SUFFIX_BYTES } from "../../base/memcomparable.ts";
 import { type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
 import { IsolationLevel } from "../../protocol/gen/kvrpcpb.ts";
 import { ENTRY_WORK, type ReadBudget } from "../../storage/read-budget.ts";
 import { EntrySink } from "../../storage/table/entry-sink.ts";
-import { afterVersions, decodeKey, GROUP_BYTES, keyOfVersion } from "../keys.ts";
+import { afterVersions, decodeKey, keyOfVersion } from "../keys.ts";
 import { timestampOfVersion, versionKey } from "../keys.ts";
 import { SHORT_VALUE_BYTES } from "../record/fields.ts";
 import { isBehindFence, isChange, isPlainDelete, LONG_VALUE } from "../record/write.ts";
@@ -144,7 +144,7 @@ export class VersionFilter extends EntrySink {
   /** Whether the current key has the form of a record's. */
   get isRecord(): boolean {
     const { key, keyLength } = this;
-    return keyLength % GROUP_BYTES === SUFFIX_BYTES && isEncodedKeyAt(key, 0, keyLength);
+    return encodedKeyEnd(key, 0, keyLength) === keyLength - SUFFIX_BYTES;
   }
 
   /** Whether the current record is above the snapshot's timestamp. */
@@ -193,13 +193,18 @@ export class VersionFilter extends EntrySink {
     if (valueAt >= 0) {
       if (this.#finder !== undefined) this.#exclude(this.#finder);
       this.#add(bytes, valueAt, end);
-    } else if (valueAt === LONG_VALUE) this.#addLong(bytes, start, end);
-    else if (this.#needCommitTs || !isPlainDelete(bytes, start, end)) {
-      if (!this.#decode(bytes.subarray(start, end))) return this.hasRoom;
-    }
+    } else if (!this.#readOther(bytes, start, end, valueAt)) return this.hasRoom;
     this.#decided = this.keyLength - SUFFIX_BYTES;
     // A descending walk has no use for the older records.
     return !this.#descending && this.hasRoom;
+  }
+
+  /** Reads a record that is no plain put of a short value. False if an older one decides. */
+  #readOther(bytes: Uint8Array, start: number, end: number, valueAt: number): boolean {
+    if (valueAt === LONG_VALUE) this.#addLong(bytes, start, end);
+    else if (this.#needCommitTs || !isPlainDelete(bytes, start, end))
+      return this.#decode(bytes.subarray(start, end));
+    return true;
   }
 
   /** False if the cursor must stop. */
@@ -296,7 +301,7 @@ export class VersionFilter extends EntrySink {
     const length = this.keyLength - SUFFIX_BYTES;
     let to = keys.reserve(length);
     const { view } = keys;
-    for (let from = 0; from < length; from += GROUP_BYTES, to += 8) {
+    for (let from = 0; from < length; from += 9, to += 8) {
       view.setInt32(to, keyView.getInt32(from, true), true);
       view.setInt32(to + 4, keyView.getInt32(from + 4, true), true);
     }

@@ -177,7 +177,7 @@ export class VersionWalk {
       filter.nextKey();
       filter.setKey(stored);
       if (!filter.isRecord) {
-        filter.acceptEntry(stored, cursor.entry);
+        filter.acceptValue(cursor.entry);
         this.#stepDown(cursor);
         this.position = stored;
         continue;
@@ -207,6 +207,11 @@ export class VersionWalk {
       entries[count++] = cursor.entry;
       this.#stepDown(cursor);
     } while (cursor.valid && cursor.key >= key);
+    // Most keys have one record, whose key the filter has already.
+    if (count === 1) {
+      filter.acceptValue(entries[0]!);
+      return true;
+    }
     // As in TiKV, a refusal names the oldest of the newer versions.
     for (let i = 0; this.#refusesNewer && i < count; i++) {
       filter.setKey(storedKeys[i]!);

@@ -179,9 +179,12 @@ export function writeStartSuffix(
   }
 }
 
-const [PUT, DELETE, SHORT_VALUE, OVERLAPPED, FENCE] = Array.from("PDvRF", (tag) =>
-  tag.charCodeAt(0),
-);
+/** The bytes of the tags "P", "D", "v", "R" and "F". */
+const PUT = 0x50;
+const DELETE = 0x44;
+const SHORT_VALUE = 0x76;
+const OVERLAPPED = 0x52;
+const FENCE = 0x46;
 
 /** Decodes a write record. Its short value is a view of `bytes`. */
 export function decodeWrite(bytes: Uint8Array): DecodedWrite {

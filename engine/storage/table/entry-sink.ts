@@ -19,6 +19,11 @@ export abstract class EntrySink implements Sink {
 
   acceptEntry(key: Key, entry: Entry): boolean {
     this.setKey(key);
+    return this.acceptValue(entry);
+  }
+
+  /** As `acceptEntry`, for the key that has been set. */
+  acceptValue(entry: Entry): boolean {
     return entry === TOMBSTONE
       ? this.accept(EMPTY_BYTES, 0, -1)
       : this.accept(entry, 0, entry.length);
