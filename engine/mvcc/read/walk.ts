@@ -203,6 +203,7 @@ export class VersionWalk {
     let count = 0;
     do {
       if (count === NEAR_STEPS) return false;
+      if (this.#isRefusedAt(cursor)) return true;
       storedKeys[count] = cursor.key;
       entries[count++] = cursor.entry;
       this.#stepDown(cursor);
@@ -212,15 +213,21 @@ export class VersionWalk {
       filter.acceptValue(entries[0]!);
       return true;
     }
-    // As in TiKV, a refusal names the oldest of the newer versions.
-    for (let i = 0; this.#refusesNewer && i < count; i++) {
-      filter.setKey(storedKeys[i]!);
-      if (entries[i] !== TOMBSTONE && filter.isRecord && filter.isNewer) count = i + 1;
-    }
-    while (count-- > 0 && !filter.isDecided && filter.conflict === undefined)
+    while (count-- > 0 && !filter.isDecided)
       filter.acceptEntry(storedKeys[count]!, entries[count]!);
     filter.records += count + 1;
     return true;
+  }
+
+  /**
+   * As in TiKV, the refusal of an RCCheckTS read names the first newer record that its steps meet.
+   */
+  #isRefusedAt(cursor: Entries): boolean {
+    const { filter } = this;
+    if (!this.#refusesNewer || cursor.entry === TOMBSTONE) return false;
+    filter.setKey(cursor.key);
+    if (filter.isRecord && filter.isNewer) filter.acceptValue(cursor.entry);
+    return filter.conflict !== undefined;
   }
 
   /** Reads the records of `key` upwards from `from`. False if the batch ends among them. */

@@ -14,6 +14,7 @@ import {
   rollbackWrite,
 } from "../../../engine/mvcc/record/write.ts";
 import { NEAR_STEPS } from "../../../engine/mvcc/read/versions.ts";
+import { Context, IsolationLevel } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { GetRequest, ScanRequest, ScanResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../../harness.ts";
 import { Store } from "../../rig/mvcc/store.ts";
@@ -94,6 +95,15 @@ test("a scan of keys with many versions seeks over them, up and down", () => {
       assert.ok(cost.steps <= most, `${line} takes ${cost.steps} steps`);
     }
   }
+});
+
+test("a reverse RCCheckTS scan names the first newer version that it meets", () => {
+  const store = new Records();
+  for (let i = 1; i <= MANY; i++) store.record("k", 10 * i, put(10 * i - 5, String(i)));
+  const context = Context.make({ isolationLevel: IsolationLevel.RCCheckTS });
+  const fields = { context, version: 25n, startKey: LAST_KEY, limit: 1, reverse: true };
+  const { response } = store.read({ method: "KvScan", request: ScanRequest.make(fields) });
+  assert.is((response as ScanResponse).error?.conflict?.conflictCommitTs, 30n);
 });
 
 test("a read jumps over locks and rollbacks that point to the last change", () => {
