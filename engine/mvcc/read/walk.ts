@@ -7,7 +7,7 @@
  * `position` and `inside` then say where to go on, so a new walk can continue an earlier one.
  */
 import { EMPTY_KEY, hasPrefix, type Key } from "../../base/bytes.ts";
-import type { KeyRange } from "../../base/range.ts";
+import { type KeyRange, within } from "../../base/range.ts";
 import { MAX_TIMESTAMP } from "../../base/timestamp.ts";
 import { IsolationLevel } from "../../protocol/gen/kvrpcpb.ts";
 import { ENTRY_WORK, LOOKUP_WORK, type ReadBudget } from "../../storage/read-budget.ts";
@@ -200,6 +200,7 @@ export class VersionWalk {
   #readFew(cursor: Entries, key: Key): boolean {
     const { filter } = this;
     const [storedKeys, entries] = [this.#storedKeys, this.#entries];
+    const least = key < this.#range.start ? this.#range.start : key;
     let count = 0;
     do {
       if (count === NEAR_STEPS) return false;
@@ -207,7 +208,7 @@ export class VersionWalk {
       storedKeys[count] = cursor.key;
       entries[count++] = cursor.entry;
       this.#stepDown(cursor);
-    } while (cursor.valid && cursor.key >= key);
+    } while (cursor.valid && cursor.key >= least);
     // Most keys have one record, whose key the filter has already.
     if (count === 1) {
       filter.acceptValue(entries[0]!);
@@ -233,11 +234,12 @@ export class VersionWalk {
   /** Reads the records of `key` upwards from `from`. False if the batch ends among them. */
   #readMany(cursor: Entries, key: Key, from: Key): boolean {
     const { filter } = this;
-    const end = afterVersions(key);
+    // The cursor lacks the tables outside its range, which may hide entries of the others.
+    const { start, end } = within({ start: from, end: afterVersions(key) }, this.#range);
     this.#budget.used += LOOKUP_WORK;
     // The newer records before `from` are not known any more.
     if (from !== key) this.#finder?.beginAt(key);
-    cursor.seek(from);
+    cursor.seek(start);
     while (isBelow(cursor, end)) {
       this.#drain(cursor, end);
       if (filter.isDecided || filter.conflict !== undefined) break;

@@ -9,7 +9,8 @@ import { EVERYWHERE } from "../../../engine/base/range.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
 import { RequestFailure } from "../../../engine/coprocessor/failure.ts";
 import { Scanner } from "../../../engine/coprocessor/scan/scanner.ts";
-import { encodeKey } from "../../../engine/mvcc/keys.ts";
+import { scanData } from "../../../engine/mvcc/command/scan.ts";
+import { encodeKey, versionKey } from "../../../engine/mvcc/keys.ts";
 import { NO_EMPTY_RANGES, withEmpty } from "../../../engine/mvcc/read/empty-ranges.ts";
 import { readKey } from "../../../engine/mvcc/read/point.ts";
 import { MvccReader } from "../../../engine/mvcc/read/reader.ts";
@@ -19,6 +20,7 @@ import { keyErrorOf } from "../../../engine/mvcc/refusal.ts";
 import { Context, IsolationLevel, KvPair } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { ScanRequest, ScanResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { valueAt } from "../../../engine/protocol/pair-batches.ts";
+import { stackView } from "../../../engine/storage/lsm/reading/view.ts";
 import { ReadBudget } from "../../../engine/storage/read-budget.ts";
 import { mvccSlice } from "../../../engine/store/reads/mvcc-slices.ts";
 import { type Position, START } from "../../../engine/store/reads/slice.ts";
@@ -160,6 +162,19 @@ test("scans agree with point reads, also with the empty ranges of earlier scans"
     }),
     RUNS,
   );
+});
+
+test("a reverse scan that has skipped into the versions of a key reads none beyond its range", () => {
+  const plain = { distance: undefined, expiresAtMs: undefined, fenceMs: undefined };
+  // The table with the delete is outside the range, and the one with what it hides is not.
+  const runs = [
+    [{ ...plain, type: "delete", source: 1 }, 1],
+    [{ ...plain, type: "rollback", source: 2 }, 36],
+  ] as const;
+  const { stack, tables } = new Layered([{ runs, lock: undefined, lockSource: 0 }], []);
+  const request = ScanRequest.make({ startKey: LAST_KEY, limit: 1, version: at(5), reverse: true });
+  const rest = { start: EMPTY_KEY, end: versionKey(encodeKey(KEYS[0]!), at(5)) };
+  assert.equal(scanData(stackView(stack, tables), request, rest).response, ScanResponse.make());
 });
 
 test("counts agree with point reads", async () => {
