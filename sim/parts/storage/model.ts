@@ -127,7 +127,10 @@ export class Model {
       ({ state: region.raw, expected } = transition!);
     } else {
       const table = new Table(region.rows, now);
-      expected = execute(table, { ...attempt, keys: coveredKeys(attempt, region.keys) }, now);
+      const keys = coveredKeys(attempt, region.keys);
+      const { startKey: start, endKey: end } = region.range;
+      const bounds = call.method === "KvScan" ? { start, end } : EVERYWHERE;
+      expected = execute(table, { ...attempt, keys, bounds }, now);
       // A deletion makes garbage of the value that was kept for the safe point.
       if (call.method === "KvDeleteRange") {
         for (const [key, row] of table.rows) table.update(key, collected(row, region.safePoint));
