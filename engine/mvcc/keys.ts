@@ -83,6 +83,14 @@ export const timestampOfVersion = (stored: Key): Timestamp | undefined =>
 /** A key after every version of `encoded`, and before the next key. */
 export const afterVersions = (encoded: Key): Key => (encoded + AFTER_VERSIONS) as Key;
 
+/** The encoded key among whose versions `position` lies; `position` itself if there is none. */
+export function startOfVersions(position: Key): Key {
+  const decoded = decodeMemcomparable(position);
+  if (!decoded.ok) return position;
+  const key = position.slice(0, decoded.end) as Key;
+  return position < afterVersions(key) ? key : position;
+}
+
 /** The versions of `encoded` in the `write` family. */
 export const versionsOf = (encoded: Key): Bounds => ({
   lower: encoded,

@@ -6,7 +6,7 @@ import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import type { KeyRange } from "../../base/range.ts";
 import type { Timestamp } from "../../base/timestamp.ts";
 import { ENTRY_WORK, type ReadBudget } from "../../storage/read-budget.ts";
-import { afterVersions } from "../keys.ts";
+import { afterVersions, startOfVersions } from "../keys.ts";
 import { type EmptyRange, indexAfter } from "./empty-ranges.ts";
 import type { Pairs } from "./pairs.ts";
 
@@ -56,7 +56,10 @@ export class Skipping {
       if (isAhead) break;
       at = reverse ? start : end;
     }
-    return at;
+    if (reverse || at === position) return at;
+    // A range that ends among the versions of a key may have the delete that hides the older ones.
+    const whole = startOfVersions(at);
+    return whole > position ? whole : position;
   }
 
   /** After `skip`: the next position from which the scan can skip, if it precedes `bound`. */

@@ -11,7 +11,7 @@ import { RequestFailure } from "../../../engine/coprocessor/failure.ts";
 import { Scanner } from "../../../engine/coprocessor/scan/scanner.ts";
 import { scanData } from "../../../engine/mvcc/command/scan.ts";
 import { encodeKey, versionKey } from "../../../engine/mvcc/keys.ts";
-import { NO_EMPTY_RANGES, withEmpty } from "../../../engine/mvcc/read/empty-ranges.ts";
+import { afterChange, NO_EMPTY_RANGES, withEmpty } from "../../../engine/mvcc/read/empty-ranges.ts";
 import { readKey } from "../../../engine/mvcc/read/point.ts";
 import { MvccReader } from "../../../engine/mvcc/read/reader.ts";
 import { hasExpired, snapshotOf } from "../../../engine/mvcc/read/snapshot.ts";
@@ -119,6 +119,11 @@ class Slices {
     this.#data = data;
   }
 
+  /** As after a deletion of the range from `key` on. */
+  forgetFrom(key: Key): void {
+    this.#empty = afterChange(this.#empty, { start: encodeKey(key), end: EMPTY_KEY });
+  }
+
   run(request: ScanRequest, work: number): readonly ScanResponse[] {
     const { stack, tables } = this.#data;
     const times = { nowSeconds: 0, oracleMs: 0 };
@@ -175,6 +180,25 @@ test("a reverse scan that has skipped into the versions of a key reads none beyo
   const request = ScanRequest.make({ startKey: LAST_KEY, limit: 1, version: at(5), reverse: true });
   const rest = { start: EMPTY_KEY, end: versionKey(encodeKey(KEYS[0]!), at(5)) };
   assert.equal(scanData(stackView(stack, tables), request, rest).response, ScanResponse.make());
+});
+
+test("an empty range that ends among the versions of a key does not hide its delete", () => {
+  const plain = { source: 0, distance: undefined, expiresAtMs: undefined, fenceMs: undefined };
+  const runs = [
+    [{ ...plain, type: "put" }, 1],
+    [{ ...plain, type: "tombstone" }, 9],
+    [{ ...plain, type: "delete" }, 1],
+  ] as const;
+  const slices = new Slices(new Layered([{ runs, lock: undefined, lockSource: 0 }], []));
+  const keysAt = (ms: number, work: number): Key[] =>
+    slices
+      .run(ScanRequest.make({ endKey: LAST_KEY, limit: 9, version: at(ms) }), work)
+      .flatMap(({ pairs }) => pairs.map(({ key }) => key));
+  // The first scan finds a range among the tombstones, which divides that of the second.
+  assert.equal(keysAt(LAST_MS - 1, 1), [KEYS[0]]);
+  assert.equal(keysAt(LAST_MS, 2000), []);
+  slices.forgetFrom(KEYS[1]!);
+  assert.equal(keysAt(LAST_MS, 2000), []);
 });
 
 test("counts agree with point reads", async () => {

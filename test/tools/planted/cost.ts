@@ -48,8 +48,8 @@ export const COST_BUGS: readonly PlantedBug[] = [
   }),
   waste("E06", "scans skip no deleted keys", "storage", {
     file: "engine/mvcc/read/skipping.ts",
-    find: "    return at;",
-    replace: "    return position;",
+    find: "if (reverse || at === position) return at;",
+    replace: "if (reverse || at >= position) return position;",
   }),
   waste("E07", "the recheck of a region's size never ends on a slow disk", "storage", {
     file: "engine/store/split/checker.ts",
