@@ -254,9 +254,10 @@ export async function restore(path: string, flags: RestoreFlags): Promise<void> 
   const fails = lacksPlacement || (flags.permissions === true && access.problems.length > 0);
   if (fails || !flags.json) for (const what of missing) warn(notRestored(what));
   if (fails) {
+    const loss = fields.replace ? ", before clients write: --replace would undo their writes" : "";
     throw new CommandError(
       EXIT.refused,
-      `the keys were restored, but not all ${lacksPlacement ? "placement state" : "users and roles"}: remove the causes and repeat the command with --resume`,
+      `the keys were restored, but not all ${lacksPlacement ? "placement state" : "users and roles"}: remove the causes and repeat the command with --resume${loss}`,
     );
   }
   const counts = countsOf(restored);

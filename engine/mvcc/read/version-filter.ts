@@ -28,7 +28,9 @@ import { deleteOfExpired, farChangeOf, isChangedAfter, type Version } from "./ve
 /** The cost of a record that is read in place, in the units of `ReadBudget`. */
 export const RECORD_WORK = 96;
 /** After this many older or newer versions of one key, a seek is cheaper than reading on. */
-export const SEEK_AFTER = 32;
+const SEEK_AFTER = 32;
+/** Once a key has needed a seek, its neighbours probably have many versions too. */
+const SEEK_AGAIN_AFTER = 8;
 
 /** With `keyOnly`, a pair may still have its value if that is short. */
 export interface FilterOptions extends ReadOptions {
@@ -72,6 +74,7 @@ export class VersionFilter extends EntrySink {
   #decided = 0;
   /** The records of the current key that were too new, or that followed the deciding one. */
   #passed = 0;
+  #seekAfter = SEEK_AFTER;
   #longValues: ((stored: Key) => Uint8Array | undefined) | undefined;
 
   /** `finder` is told of the keys that belong to no empty range. */
@@ -168,8 +171,9 @@ export class VersionFilter extends EntrySink {
 
   /** If the filter has passed many versions of the current key: where the cursor should seek. */
   takeSeek(): Key | undefined {
-    if (this.#passed < SEEK_AFTER) return undefined;
+    if (this.#passed < this.#seekAfter) return undefined;
     this.#passed = 0;
+    this.#seekAfter = SEEK_AGAIN_AFTER;
     const { decidedKey } = this;
     if (decidedKey !== undefined) return afterVersions(decidedKey);
     return versionKey(keyOfVersion(this.storedKey), this.#snapshot.readTs);
@@ -179,7 +183,7 @@ export class VersionFilter extends EntrySink {
     const hasWork = (this.#budget.used += RECORD_WORK) < this.#stopAt;
     this.records += 1;
     if (this.#decided > 0) {
-      if (this.shared >= this.#decided) return ++this.#passed < SEEK_AFTER && hasWork;
+      if (this.shared >= this.#decided) return ++this.#passed < this.#seekAfter && hasWork;
       this.#decided = 0;
     }
     if (end < 0) return hasWork;
@@ -217,7 +221,7 @@ export class VersionFilter extends EntrySink {
       finder.beginAt(positionAfter(key, this.#descending));
     }
     if (this.shared < this.keyLength - SUFFIX_BYTES) this.#passed = 0;
-    return ++this.#passed < SEEK_AFTER && this.conflict === undefined;
+    return ++this.#passed < this.#seekAfter && this.conflict === undefined;
   }
 
   /** Reads any record at or below the snapshot's timestamp. False if an older one decides. */
