@@ -71,7 +71,10 @@ export function probe(
   const put = model.oneOf(...puts);
   const misplaced = Key(`${put.key.slice(0, 8)}\0${put.key.slice(9)}`);
   const other = model.oneOf<object>({ value: Uint8Array.of(0) }, { key: misplaced });
-  copy.perform([put.cf === "default" ? { ...put, type: "delete" } : { ...put, ...other }]);
+  // Damage cannot bring a deleted record back. RCCheckTS would take its key for a newer version.
+  const isStored = stackView(stackOf(copy.state), copy.tables).get(put.cf, put.key) !== undefined;
+  const damaged = { ...put, ...(isStored ? other : { key: misplaced }) };
+  copy.perform([put.cf === "default" ? { ...put, type: "delete" } : damaged]);
   collect(copy, region, 100, model.oneOf(0, 1));
   for (const call of Array.from({ length: 4 }, () => txnRead(model, region)))
     if (!call.method.startsWith("Mvcc")) read(copy, { ...region, isDamaged: true }, call);
