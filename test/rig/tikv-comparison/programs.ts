@@ -1,0 +1,11 @@
+/** Finds the real programs, or skips the test. */
+import { skip } from "../../harness.ts";
+import type { TikvPrograms } from "./systems.ts";
+
+export const programOf = (variable: string): string =>
+  process.env[variable] || skip(`${variable} is not set`);
+
+export const tikvPrograms = (): TikvPrograms => ({
+  store: programOf("TIKV_SERVER"),
+  pd: programOf("PD_SERVER"),
+});
