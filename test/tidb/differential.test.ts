@@ -35,8 +35,12 @@ test("push-down changes no result, error code or warning code", async () => {
   const pattern = process.env["DIFFERENTIAL_ONLY"];
   const only = pattern ? new RegExp(pattern) : undefined;
   const backend = process.env["DIFFERENTIAL_UNISTORE"] === "1" ? "unistore" : "rutile";
-  const sessions = [await freshDatabase("differential", backend)];
-  while (sessions.length < SESSIONS) sessions.push(await session("differential", backend));
+  const name = "differential";
+  const sessions = [
+    { tested: await freshDatabase(name, backend), tikv: await freshDatabase(name, "tikv") },
+  ];
+  while (sessions.length < SESSIONS)
+    sessions.push({ tested: await session(name, backend), tikv: await session(name, "tikv") });
   const report = await runDifferential(sessions, seed, queries, only);
   for (const [verdict, count] of report.counts)
     console.log(`${String(count).padStart(8)} ${verdict}`);

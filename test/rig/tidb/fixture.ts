@@ -10,8 +10,10 @@ import type { Connection } from "mysql2/promise";
 import { type Cluster, type ClusterPlan, startCluster } from "../../../bench/cluster/rutile.ts";
 import { connect, query, type Row, startTidb, type Tidb } from "../../../bench/cluster/tidb.ts";
 import { afterRun, counts, skip } from "../../harness.ts";
+import { tikvPrograms } from "../tikv-comparison/programs.ts";
+import { startTikv } from "../tikv-comparison/systems.ts";
 
-export type Backend = "rutile" | "unistore";
+export type Backend = "rutile" | "unistore" | "tikv";
 
 export interface Deployment {
   readonly directory: string;
@@ -27,6 +29,7 @@ export interface Session {
 }
 
 let rutile: Promise<Deployment> | undefined;
+let tikv: Promise<Tidb & { readonly pd: string }> | undefined;
 let unistore: Promise<Tidb> | undefined;
 
 export const tidbBinary = (): string =>
@@ -46,6 +49,18 @@ export async function deploy(plan: Partial<Omit<ClusterPlan, "directory">>): Pro
 
 /** TiDB on one store, with default settings. */
 export const sharedDeployment = (): Promise<Deployment> => (rutile ??= deploy({ stores: 1 }));
+
+/** TiDB on one store of the real TiKV. */
+export const sharedTikv = (): Promise<Tidb & { readonly pd: string }> => (tikv ??= deployOnTikv());
+
+async function deployOnTikv(): Promise<Tidb & { readonly pd: string }> {
+  const binary = tidbBinary();
+  const system = await startTikv(tikvPrograms(), {});
+  afterRun(() => system.stop());
+  const tidb = await startTidb({ binary, directory: temporaryDirectory(), endpoints: system.pd });
+  afterRun(() => tidb.stop());
+  return { ...tidb, pd: system.pd };
+}
 
 /** A session in a new, empty database. */
 export async function freshDatabase(name: string, backend: Backend = "rutile"): Promise<Session> {
@@ -67,6 +82,7 @@ export async function session(database: string, on: Backend | Tidb = "rutile"): 
 }
 
 async function portOf(backend: Backend): Promise<number> {
+  if (backend === "tikv") return (await sharedTikv()).port;
   const running = process.env[backend === "rutile" ? "TIDB_PORT" : "UNISTORE_PORT"];
   if (running) return Number(running);
   if (backend === "rutile") return (await sharedDeployment()).tidb.port;

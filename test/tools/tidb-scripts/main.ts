@@ -21,8 +21,6 @@ const LEFT_OUT = new Set([
 ]);
 /** Dropped tables leave regions and old versions until GC, which slows later scripts. */
 const SCRIPTS_PER_CLUSTER = 30;
-/** A build without a version stamp reports 8.4.0, for which TiDB writes an old index format. */
-const SERVER_VERSION = 'server-version = "8.0.11-TiDB-v9.0.0"\n';
 
 const { values, positionals } = parseArgs({
   options: { unistore: { type: "boolean" } },
@@ -58,7 +56,7 @@ async function runOnNewCluster(
   scripts: string,
   names: readonly string[],
 ): Promise<number> {
-  const config = SERVER_VERSION + readFileSync(join(scripts, "config.toml"), "utf8");
+  const config = readFileSync(join(scripts, "config.toml"), "utf8");
   const directory = mkdtempSync(join(tmpdir(), "rutile-scripts-"));
   const cluster = values.unistore
     ? undefined

@@ -21,22 +21,30 @@ export const EXPLAINED_ROUNDS = 2;
 const ZONES = ["UTC", "America/New_York", "+05:30", "Australia/Lord_Howe", "Asia/Shanghai"];
 const HANDLES = ["int", "common", "hidden"] as const;
 
+export interface Sides {
+  readonly tested: Session;
+  /** TiDB on TiKV. Where those two disagree, a store may give TiKV's result. */
+  readonly tikv: Session;
+}
+
 /** A round depends only on its seed, which counts up from `seed`. Sessions share the rounds. */
 export async function runDifferential(
-  sessions: readonly Session[],
+  sessions: readonly Sides[],
   seed: number,
   queries: number,
   only?: RegExp,
 ): Promise<Report> {
   const report: Report = { counts: new Map(), differences: [], pushed: new Set() };
-  const work = async (sql: Session, first: number): Promise<void> => {
-    // The client would compile a parser for each new list of result columns.
-    sql.connection.config.disableEval = true;
-    // TiDB does not send its SQL mode, so stores cannot apply NO_ZERO_DATE or NO_ZERO_IN_DATE.
-    await sql("set sql_mode = '', tidb_executor_concurrency = 1");
+  const work = async (sides: Sides, first: number): Promise<void> => {
+    for (const sql of [sides.tested, sides.tikv]) {
+      // The client would compile a parser for each new list of result columns.
+      sql.connection.config.disableEval = true;
+      // TiDB does not send its SQL mode, so stores cannot apply NO_ZERO_DATE or NO_ZERO_IN_DATE.
+      await sql("set sql_mode = '', tidb_executor_concurrency = 1");
+    }
     for (let round = first; round * QUERIES_PER_ROUND < queries; round += sessions.length) {
       const count = Math.min(QUERIES_PER_ROUND, queries - round * QUERIES_PER_ROUND);
-      await runRound(sql, seed + round, count, round < EXPLAINED_ROUNDS, report, only);
+      await runRound(sides, seed + round, count, round < EXPLAINED_ROUNDS, report, only);
     }
   };
   await Promise.all(sessions.map(work));
@@ -44,7 +52,7 @@ export async function runDifferential(
 }
 
 async function runRound(
-  sql: Session,
+  { tested: sql, tikv }: Sides,
   seed: number,
   count: number,
   explains: boolean,
@@ -62,6 +70,23 @@ async function runRound(
     randomQuery(seeded(seed, i), seed * QUERIES_PER_ROUND + i, table, layout),
   ).filter(({ pushed }) => only?.test(pushed) ?? true);
   if (queries.length === 0) return;
+  await fill(sql, table, layout, seed);
+  let filled: Promise<void> | undefined;
+  const onTikv = async ({ pushed, ordered, simple }: Query): Promise<Outcome> => {
+    await (filled ??= fill(tikv, table, layout, seed));
+    return execute(tikv, pushed, ordered, simple);
+  };
+  // One snapshot saves a timestamp per query, and TiDB keeps the rows that it fetched by key.
+  await sql("begin");
+  for (const query of queries) {
+    if (explains) await checkPlans(sql, query, report);
+    const verdict = await compare(sql, query, onTikv, report);
+    report.counts.set(verdict, (report.counts.get(verdict) ?? 0) + 1);
+  }
+  await sql("rollback");
+}
+
+async function fill(sql: Session, table: string, layout: Layout, seed: number): Promise<void> {
   await sql(`set time_zone = '${layout.zone}', tidb_enable_chunk_rpc = ${Number(layout.chunks)}`);
   await sql(`set tidb_row_format_version = ${layout.rowFormat}`);
   // Indexes make every query on their table dearer to plan.
@@ -69,17 +94,14 @@ async function runRound(
   await sql(createTable(`${table}_indexed`, layout, INDEXED));
   await sql(insertRows(`${table}_indexed`, layout, seeded(seed)));
   await sql(insertRows(table, layout, seeded(seed)));
-  // One snapshot saves a timestamp per query, and TiDB keeps the rows that it fetched by key.
-  await sql("begin");
-  for (const query of queries) {
-    if (explains) await checkPlans(sql, query, report);
-    const verdict = await compare(sql, query, report);
-    report.counts.set(verdict, (report.counts.get(verdict) ?? 0) + 1);
-  }
-  await sql("rollback");
 }
 
-async function compare(sql: Session, query: Query, report: Report): Promise<string> {
+async function compare(
+  sql: Session,
+  query: Query,
+  onTikv: (query: Query) => Promise<Outcome>,
+  report: Report,
+): Promise<string> {
   const run = (text: string): Promise<Outcome> => execute(sql, text, query.ordered, query.simple);
   const pushed = await run(query.pushed);
   const local = await run(query.local);
@@ -105,10 +127,15 @@ async function compare(sql: Session, query: Query, report: Report): Promise<stri
     agree({ ...query, inexact }, pushed, await run(text));
   const fault = await knownFault({ query, pushed, local, byRow, matches });
   if (fault !== undefined) return `excluded: ${fault}`;
+  const reference = await onTikv(query);
+  if (agree(query, pushed, reference)) return "same as TiKV, which differs from TiDB";
+  if (!agree(query, reference, local) && !agree(query, reference, byRow))
+    return "excluded: TiDB and TiKV disagree with each other too";
   const lines = [
     query.pushed,
     `pushed: ${describeOutcome(query, pushed, local)}`,
     `local:  ${describeOutcome(query, local, pushed)}`,
+    `TiKV:   ${describeOutcome(query, reference, pushed)}`,
   ];
   if (!agree(query, local, byRow)) lines.push(`by row: ${describeOutcome(query, byRow, pushed)}`);
   report.differences.push(lines.join("\n  "));

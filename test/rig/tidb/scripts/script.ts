@@ -30,6 +30,9 @@ export function parseScript(source: string): Step[] {
     if (statement !== ";") steps.push({ line, command, text: rest });
     pending = trim(pending.slice(end)).replace(/^#.*/, "");
   }
+  // The last statement needs no semicolon.
+  if (pending !== "")
+    steps.push({ line: source.split("\n").length, command: "query", text: pending });
   return steps;
 }
 
