@@ -89,7 +89,7 @@ async function runSteps(
     if (Date.now() > deadline) throw new Error(`the script takes more than ${SCRIPT_MS} ms`);
     if (command === "query") {
       outcome.statements += 1;
-      const output = await outputOf(current, text.replace(/;$/, ""), options);
+      const output = await outputOf(current, text, options);
       for (const option of FOR_NEXT_STATEMENT) options.delete(option);
       return output;
     }
