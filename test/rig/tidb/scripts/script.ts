@@ -10,29 +10,27 @@ export interface Step {
 /** Not `String.trim`, which would take the byte 0xA0 for a space. */
 const trim = (text: string): string => text.replace(/^[\t\r ]+|[\t\r ]+$/g, "");
 
+/** A statement ends with a line that ends in a semicolon, or before a comment or a directive. */
 export function parseScript(source: string): Step[] {
   const steps: Step[] = [];
-  let pending = "";
-  for (const [index, text] of source.split("\n").map(trim).entries()) {
-    const line = index + 1;
-    if (text === "" || text.startsWith("#")) continue;
-    if (text.startsWith("--")) {
-      const [, command = "", rest = ""] = /^-- *(\w*) *(.*)/.exec(text) ?? [];
-      steps.push({ line, command: command.toLowerCase(), text: rest });
-      continue;
-    }
-    pending += pending === "" ? text : `\n${text}`;
-    const end = pending.lastIndexOf(";") + 1;
-    if (end === 0) continue;
-    const statement = pending.slice(0, end);
-    const [, command = "query", rest = statement] =
+  let pending: string[] = [];
+  const end = (line: number): void => {
+    const statement = pending.join("\n");
+    const [, command = "query", text = statement] =
       /^(connect|connection|disconnect)\b *(.*?) *;$/.exec(statement) ?? [];
-    if (statement !== ";") steps.push({ line, command, text: rest });
-    pending = trim(pending.slice(end)).replace(/^#.*/, "");
+    if (statement !== "" && statement !== ";") steps.push({ line, command, text });
+    pending = [];
+  };
+  const lines = source.split("\n").map(trim);
+  for (const [index, text] of lines.entries()) {
+    if (text.startsWith("#") || text.startsWith("--")) end(index);
+    else if (text !== "") pending.push(text);
+    if (text.endsWith(";")) end(index + 1);
+    if (!text.startsWith("--")) continue;
+    const [, command = "", rest = ""] = /^-- *(\w*) *(.*)/.exec(text) ?? [];
+    steps.push({ line: index + 1, command: command.toLowerCase(), text: rest });
   }
-  // The last statement needs no semicolon.
-  if (pending !== "")
-    steps.push({ line: source.split("\n").length, command: "query", text: pending });
+  end(lines.length);
   return steps;
 }
 
