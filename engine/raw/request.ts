@@ -4,7 +4,8 @@
  */
 import { fail, unreachable } from "../base/assert.ts";
 import { EMPTY_KEY, type Key } from "../base/bytes.ts";
-import { type KeyRange, within } from "../base/range.ts";
+import { isEmptyRange, type KeyRange, within } from "../base/range.ts";
+import { EMPTY_DELETION } from "../mvcc/command/delete-range.ts";
 import type { RawCommand, RawMode, RawResult } from "./command.ts";
 import {
   type RawBatchPutRequest,
@@ -55,6 +56,7 @@ const TTL_DISABLED = "ttl is not enabled, but get put request with ttl";
 const TTL_COUNT =
   "the number of ttls does not equal the number of pairs, and is neither zero nor one";
 const INVALID_RANGE = "Invalid KeyRange";
+const EMPTY_REQUEST = "an empty request: the batch has no keys";
 
 /** The column family of this name ("" is default), or undefined. */
 export function columnFamily(name: string): ColumnFamily | undefined {
@@ -139,6 +141,28 @@ export function commandsOf(call: RawWrite, mode: RawMode, nowSeconds: number): T
       return compareAndSwap(call.request, cf, mode, nowSeconds);
     default:
       return unreachable(call);
+  }
+}
+
+/**
+ * The error for a client's write that covers no key. An upload may be empty, and so may a batch
+ * with a TTL, by which a restore asks whether TTLs are enabled.
+ */
+export function emptyWriteError({ method, request }: RawWrite): string | undefined {
+  switch (method) {
+    case "RawDeleteRange":
+      return isEmptyRange({ start: request.startKey, end: request.endKey })
+        ? EMPTY_DELETION
+        : undefined;
+    case "RawBatchDelete":
+      return request.keys.length > 0 ? undefined : EMPTY_REQUEST;
+    case "RawBatchPut": {
+      const hasContent =
+        request.pairs.length + request.ttls.length > 0 || request.upload !== undefined;
+      return hasContent ? undefined : EMPTY_REQUEST;
+    }
+    default:
+      return undefined;
   }
 }
 
@@ -312,8 +336,7 @@ export function batchScan(
   for (const [i, range] of ranges.entries()) {
     // A range without an end goes on to the start of the next one.
     const end = range.endKey === EMPTY_KEY ? (ranges[i + 1]?.startKey ?? EMPTY_KEY) : range.endKey;
-    const backwards = end !== EMPTY_KEY && range.startKey > end;
-    if (backwards !== reverse && end !== EMPTY_KEY && range.startKey !== end) {
+    if (end !== EMPTY_KEY && (reverse ? range.startKey <= end : range.startKey >= end)) {
       return RawBatchScanResponse.make({ kvs: errorPairs(INVALID_RANGE) });
     }
     const { startKey } = range;

@@ -45,6 +45,10 @@ export const notLeader = (regionId: number, leader: Peer | undefined): RegionErr
     notLeader: NotLeader.make({ regionId, leader }),
   });
 
+/** As in TiKV, only a message: `SplitRegionResponse` has no other field for it. */
+export const noSplitKey = (): RegionError =>
+  RegionError.make({ message: "no split key is specified" });
+
 export const regionNotFound = (regionId: number): RegionError =>
   RegionError.make({
     message: `region ${regionId} is not found`,

@@ -288,12 +288,8 @@ function answerCaller(
 }
 
 function splitResponse(regions: readonly Region[]): SplitRegionResponse {
-  const [left, right] = regions;
-  return SplitRegionResponse.make({
-    regions,
-    left,
-    right: regions.length === 2 ? right : undefined,
-  });
+  const [left, right] = regions.length === 2 ? regions : [];
+  return SplitRegionResponse.make({ regions, left, right });
 }
 
 /** Answers one waiting call with a region error. */

@@ -11,7 +11,7 @@ import type { TikvCall } from "../protocol/services.ts";
 import { UNIMPLEMENTED } from "../protocol/status.ts";
 import { isMvccRead, isMvccWrite, refuseCall } from "../mvcc/calls.ts";
 import { reply } from "../region/turn.ts";
-import { admit, deadlineOf, refusesOtherCluster } from "./admission/checks.ts";
+import { admit, deadlineOf, refusesOtherCluster, refusesWithoutPeer } from "./admission/checks.ts";
 import { answerError, refuse } from "./admission/errors.ts";
 import { submitWrite } from "./scheduler/intake.ts";
 import { onSplitCall } from "./split/propose.ts";
@@ -31,7 +31,7 @@ import { isRawOnly } from "../raw/keys.ts";
 import { onRawRead, onMvccRead } from "./reads/requests.ts";
 import { noteMutations } from "./pd/expiry-report.ts";
 import { onRawWrite } from "./scheduler/raw.ts";
-import type { RawRead } from "../raw/request.ts";
+import { emptyWriteError, type RawRead, writeReply } from "../raw/request.ts";
 import { readIndexNotReady } from "../region/errors.ts";
 import { isLeader } from "../raft/query.ts";
 import { isSynced } from "./timestamps/max-ts.ts";
@@ -41,7 +41,7 @@ const NO_TIME = "the store waits for the time of PD, by which raw values expire"
 
 export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): void {
   const call = turn.regionConfig.raw.apiV2 === true ? admitKeys(turn, ticket, given) : given;
-  if (call === undefined) return;
+  if (call === undefined || refusesWithoutPeer(turn, ticket, call)) return;
   const { method } = call;
   // Transactional values lack the expiry suffix of raw values.
   if (isRawOnly(turn.regionConfig.raw) && (isMvccRead(method) || isMvccWrite(method))) {
@@ -69,10 +69,13 @@ export function onRequest(turn: StoreTurn, ticket: Ticket, given: TikvCall): voi
     case "RawDelete":
     case "RawBatchDelete":
     case "RawDeleteRange":
-    case "RawCompareAndSwap":
-      if (call.method !== "RawBatchPut" || !takeRawUpload(turn, ticket, call))
+    case "RawCompareAndSwap": {
+      const error = emptyWriteError(call);
+      if (error !== undefined) reply(turn, ticket, writeReply(call.method, error));
+      else if (call.method !== "RawBatchPut" || !takeRawUpload(turn, ticket, call))
         onRawWrite(turn, ticket, call);
       return;
+    }
     case "KvGet":
     case "KvBatchGet":
     case "KvBufferBatchGet":

@@ -21,6 +21,10 @@ import { decodeLock, encodeLock } from "../record/lock.ts";
 import { decodeWrite, encodeWrite, isChange, rollbackWrite } from "../record/write.ts";
 import { LOCKS_AT_ONCE, type Chunk, wholeChunk } from "./chunk.ts";
 
+/** The error of a range deletion, raw or transactional, whose range is empty. */
+export const EMPTY_DELETION =
+  "invalid delete range command: the start key is not below the end key";
+
 /** A chunk ends at the first key after so many bytes of kept write records. */
 const CHUNK_BYTES = 128 << 10;
 /** Or after so many that are not kept, so that a call with a deadline makes progress. */

@@ -156,9 +156,8 @@ function checkVersions(
   } else {
     const newest = checkNewer(versions, txn, mutation);
     if (!newest.ok) return newest;
-    // An earlier flush of the key has already checked that it does not exist.
-    const absent =
-      held.type === "prewritten" ? undefined : checkAbsence(versions, txn, mutation, newest.value);
+    // As in TiKV, a committed value counts even if an earlier flush has deleted it.
+    const absent = checkAbsence(versions, txn, mutation, newest.value);
     if (absent !== undefined) return refused(absent);
     newestRead = { version: newest.value };
   }
@@ -167,8 +166,11 @@ function checkVersions(
   const failed = checkAssertion(versions, txn, mutation, newestRead);
   if (failed === undefined) return done(newestRead);
   // The assertion may have failed because the transaction has ended. Report that instead.
-  const newer = newestRead === undefined ? checkNewer(versions, txn, mutation) : done(undefined);
-  return newer.ok ? refused(failed) : newer;
+  const newer =
+    newestRead === undefined ? checkNewer(versions, txn, mutation) : done(newestRead.version);
+  if (!newer.ok) return newer;
+  // As in TiKV, an insert over a value is a duplicate before it is a failed assertion.
+  return refused(checkAbsence(versions, txn, mutation, newer.value) ?? failed);
 }
 
 /**

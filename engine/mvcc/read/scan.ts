@@ -99,6 +99,8 @@ class Scan {
   #row = 0;
   /** The last encoded key at which a lock has taken the place of the versions. */
   #lockedKey: Key | undefined;
+  /** A lock that RCCheckTS takes for a write conflict. As in TiKV, it fails the whole scan. */
+  #lockConflict: Refusal | undefined;
 
   constructor(reader: MvccReader, snapshot: Snapshot, range: ScanRange, progress: ScanProgress) {
     const { lower: start, upper: end, keyOnly, reverse: descending, changedAfter } = range;
@@ -138,6 +140,7 @@ class Scan {
       const lastKey = newerKey ?? (filter.isFull ? pairs.encodedKey(pairs.count - 1) : undefined);
       const to = lastKey === undefined ? walk.position : positionAfter(lastKey, reverse);
       const unchecked = this.#takeLocks(from, hasArrived ? bound : to);
+      if (this.#lockConflict !== undefined) return this.#lockConflict;
       const isLast = hasArrived || pairs.count === limit || budget.used >= stopAt;
       this.#isBatchKept = isLast && unchecked === undefined && this.#isPlain();
       if (!this.#isBatchKept) this.#takeBefore(unchecked);
@@ -189,6 +192,7 @@ class Scan {
     else locks.seek(lower);
     while (locks.valid && !this.#isFull && this.#reader.damage === undefined) {
       this.#checkLock(locks.key, locks.value);
+      if (this.#lockConflict !== undefined) return undefined;
       if (reverse) locks.previous();
       else locks.next();
     }
@@ -210,8 +214,12 @@ class Scan {
     const { pairs } = this.#walk;
     if (this.#row < pairs.count && pairs.key(this.#row) === user) this.#row += 1;
     this.#lockedKey = key;
-    if (!isReadable(snapshot, lock, options))
-      return void this.#found.push(KvPair.make({ error: keyErrorOf(conflict) }));
+    if (!isReadable(snapshot, lock, options)) {
+      if (conflict.type === "locked")
+        this.#found.push(KvPair.make({ error: keyErrorOf(conflict) }));
+      else this.#lockConflict = conflict;
+      return;
+    }
     const put = foundInLock(reader, snapshot, key, lock, options);
     if (put !== undefined && this.#isSampled())
       this.#found.push(KvPair.make({ key: user, value: put.value, expiresAtMs: put.expiresAtMs }));

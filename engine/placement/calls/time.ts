@@ -19,7 +19,9 @@ const MAX_ADVANCE_MS = 24 * 3_600_000;
 
 /** Grants `request.count` timestamps; the answer names the largest. */
 export function tso(context: CallContext, request: TsoRequest): Answer {
-  const { count } = request;
+  const { count, dcLocation } = request;
+  if (dcLocation !== "" && dcLocation !== "global")
+    return refuse(INVALID_ARGUMENT, 'there are no local timestamps: dc_location must be "global"');
   if (count === 0) return refuse(INVALID_ARGUMENT, "tso count should be positive");
   if (count >= LOGICAL_END) {
     return refuse(INVALID_ARGUMENT, `tso count ${count} is more than a millisecond has`);

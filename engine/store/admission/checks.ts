@@ -72,6 +72,18 @@ function withSafeHint(turn: AdmissionTurn, { traits }: TikvCall, error: RegionEr
   return notLeader(hint.regionId, undefined);
 }
 
+/**
+ * Refuses a request that names a region but no store, as TiKV does for all calls but a split. The
+ * contexts of feeds and imports need not name one, so `checkContext` accepts that.
+ */
+export function refusesWithoutPeer(turn: AdmissionTurn, ticket: Ticket, call: TikvCall): boolean {
+  const { context } = call.request as { readonly context?: Context | undefined };
+  if (context === undefined || context.regionId === 0 || context.peer?.storeId) return false;
+  if (call.method === "SplitRegion" || turn.identity === undefined) return false;
+  answerError(turn, ticket, call, storeNotMatch(0, turn.store));
+  return true;
+}
+
 /** Refuses a request that names another cluster, whose store once had this address. */
 export function refusesOtherCluster(
   turn: AdmissionTurn,

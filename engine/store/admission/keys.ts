@@ -7,6 +7,7 @@ import {
   type MvccWrite,
   refuseCall,
 } from "../../mvcc/calls.ts";
+import { EMPTY_DELETION } from "../../mvcc/command/delete-range.ts";
 import { checkRangePrewrite } from "../../mvcc/command/range-prewrite.ts";
 import { expiryProblem } from "../../mvcc/expiry.ts";
 import type { TikvReply } from "../../protocol/services.ts";
@@ -74,6 +75,9 @@ export function refuseInvalid(
     const detail = "file-based transactions (txn_file_chunks) are not supported";
     return refuseCall(method, { type: "invalid_request", detail });
   }
+  // As in TiKV, an empty end key is the least of all keys here, and not the absence of a bound.
+  if (method === "KvDeleteRange" && call.request.startKey >= call.request.endKey)
+    return refuseCall(method, { type: "invalid_request", detail: EMPTY_DELETION });
   const malformed =
     method === "KvPrewrite" && call.request.range && checkRangePrewrite(call.request);
   if (malformed) return refuseCall(method, malformed);

@@ -2,7 +2,7 @@
  * Splitting a region, on a client's call or because of its size (`checker.ts`): the placement
  * driver gives the new ids, then the leader proposes.
  */
-import type { Key } from "../../base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../base/bytes.ts";
 import { encodeMemcomparable, ceilMemcomparable } from "../../base/memcomparable.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { type SplitRegionRequest, SplitRegionResponse } from "../../protocol/gen/kvrpcpb.ts";
@@ -14,6 +14,7 @@ import { drive } from "../../region/drive.ts";
 import {
   epochNotMatch,
   keyNotInRegion,
+  noSplitKey,
   notLeader,
   type RegionError,
   regionErrorReply,
@@ -38,6 +39,10 @@ export function onSplitCall(
   ticket: Ticket,
   request: SplitRegionRequest,
 ): void {
+  if (request.splitKeys.length === 0 && request.splitKey === EMPTY_KEY) {
+    failSplit(turn, ticket, noSplitKey());
+    return;
+  }
   const named = request.splitKeys.length > 0 ? request.splitKeys : [request.splitKey];
   const wanted = request.isRawKv
     ? named.map((key) => storedKey(turn.regionConfig.raw, key))

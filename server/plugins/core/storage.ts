@@ -81,7 +81,8 @@ export class RegionStorage implements PluginStorage {
     const pairs = pairsOf(given).map(([key, value]) =>
       rpc.KvPair.make({ key: keyOf(key), value: bytesOf(value) }),
     );
-    await this.#send({ method: "RawBatchPut", request: rpc.RawBatchPutRequest.make({ pairs }) });
+    if (pairs.length > 0)
+      await this.#send({ method: "RawBatchPut", request: rpc.RawBatchPutRequest.make({ pairs }) });
   }
 
   delete(key: BytesLike): Promise<void> {
@@ -90,12 +91,13 @@ export class RegionStorage implements PluginStorage {
 
   async batchDelete(keys: readonly BytesLike[]): Promise<void> {
     const request = rpc.RawBatchDeleteRequest.make({ keys: listOf("keys", keys).map(keyOf) });
-    await this.#send({ method: "RawBatchDelete", request });
+    if (request.keys.length > 0) await this.#send({ method: "RawBatchDelete", request });
   }
 
   async deleteRange(range: PluginRange): Promise<void> {
     refuseIgnored("deleteRange", range, { start: true, end: true });
     const request = rpc.RawDeleteRangeRequest.make(boundsOf(range));
+    if (isEmptyRange({ start: request.startKey, end: request.endKey })) return;
     await this.#send({ method: "RawDeleteRange", request });
   }
 

@@ -117,7 +117,8 @@ class Execution {
       case "RawCompareAndSwap":
         return this.#swap(request);
       default:
-        if (method === "RawBatchDelete" && request.keys.length === 0) return {};
+        if (method === "RawBatchDelete" && request.keys.length === 0)
+          return { error: /^an empty request/ };
         for (const key of coveredKeys(this.#attempt, this.#keys)) this.#set(key, undefined);
         return {};
     }
@@ -161,7 +162,8 @@ class Execution {
       endKey: endKey || (ranges[i + 1]?.startKey ?? EMPTY_KEY),
     }));
     const isInvalid = closed.some(
-      ({ startKey, endKey }) => endKey !== "" && (reverse ? startKey < endKey : startKey > endKey),
+      ({ startKey, endKey }) =>
+        endKey !== "" && (reverse ? startKey <= endKey : startKey >= endKey),
     );
     if (isInvalid) return [{ error: { abort: "Invalid KeyRange" } }];
     return closed.flatMap((range) => this.#scan({ ...range, reverse, keyOnly, limit }));

@@ -208,6 +208,7 @@ export function tryLocalReads({ copy, now, tables, step, judge }: Trial, get: Ge
   const context = Context.make({
     regionId: replica.region.id,
     regionEpoch: replica.region.regionEpoch!,
+    peer: replica.peer,
   });
   const call = { method: "KvGet", request: GetRequest.make({ context, key, version }) } as const;
   const reader = new store.LocalReader();

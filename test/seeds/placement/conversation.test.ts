@@ -169,6 +169,13 @@ test("ids are granted in runs that never meet, and the answer names the largest"
   assert.ok(many.id - 5_000 >= second.id);
 });
 
+test("only global timestamps are granted", () => {
+  const cluster = bootstrapped();
+  const answerFor = (dcLocation: string): string | undefined =>
+    cluster.ask(cluster.leader(), "Tso", { header: cluster.header(), count: 1, dcLocation })?.type;
+  assert.equal(["", "global", "dc-1"].map(answerFor), ["reply", "reply", "refuse"]);
+});
+
 test("a split gets a region id and as many peer ids as the region has peers, for each new region", () => {
   const cluster = bootstrapped();
   const region = regionOf({ id: 2, peers: [voter(3, 1), voter(4, 2)] });

@@ -46,7 +46,8 @@ test("a write during a transfer gets NotLeader without a hint, which every clien
 test("a follower names a dead leader to all clients but those that would keep that route", () => {
   const cluster = new MergeCluster();
   const [{ node, replica }, follower] = [cluster.leaderAt("a"), cluster.follower()];
-  const context = { ...contextOf(replica), peer: undefined };
+  const peer = replica.region.peers.find((one) => one.storeId === follower.state!.identity!.store);
+  const context = { ...contextOf(replica), peer };
   const hintFor = (agent: string): number | undefined => {
     const { traits } = recognizeClient({ "user-agent": agent });
     const request = RawPutRequest.make({ context, key: Key("a") });

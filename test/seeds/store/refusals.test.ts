@@ -92,12 +92,17 @@ test("a request for another store, naming both", () => {
   assert.is(error.storeNotMatch?.requestStoreId, 4711);
 });
 
+test("a request that names no peer", () => {
+  assert.is(new Store().get({ peer: undefined }).storeNotMatch?.requestStoreId, 0);
+});
+
 test("a request for a region that is not here", () => {
   assert.is(new Store().get({ regionId: 999 }).regionNotFound?.regionId, 999);
 });
 
 test("a request for a peer that is not this one", () => {
-  const error = new Store().get({ peer: Peer.make({ id: 4711 }) });
+  const store = new Store();
+  const error = store.get({ peer: { ...store.context().peer!, id: 4711 } });
   assert.is(error.mismatchPeerId?.requestPeerId, 4711);
 });
 

@@ -2,7 +2,7 @@ import * as assert from "uvu/assert";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { composeTimestamp } from "../../../engine/base/timestamp.ts";
 import * as kv from "../../../engine/protocol/gen/kvrpcpb.ts";
-import type { TikvCall } from "../../../engine/protocol/services.ts";
+import { TIKV_SERVICE, type TikvCall, type TikvReply } from "../../../engine/protocol/services.ts";
 import { suite } from "../../harness.ts";
 import { commitCall, getCall, LATE, lockCall, prewriteCall, said } from "../../rig/store/calls.ts";
 import { RunningCluster } from "../../rig/store/clients.ts";
@@ -63,6 +63,47 @@ test("a range deletion that reaches beyond its region deletes nothing", () => {
   assert.is(said(cluster.send(getCall(context, "e", LATE + 9n))), "v");
   cluster.send(deletion("m" as Key));
   assert.is(said(cluster.send(getCall(context, "e", LATE + 9n))), "none");
+});
+
+test("a write that covers no key is refused, and so is a batch scan of an empty range", () => {
+  const cluster = new RunningCluster(1);
+  const errorOf = (method: TikvCall["method"], fields: object): string => {
+    const request = TIKV_SERVICE.methods[method].request.make({
+      context: cluster.context(),
+      ...fields,
+    });
+    const { response } = cluster.send({ method, request } as TikvCall);
+    return "kvs" in response
+      ? (response.kvs[0]?.error?.abort ?? "")
+      : (response as kv.RawPutResponse).error;
+  };
+  for (const method of ["KvDeleteRange", "RawDeleteRange"] as const) {
+    for (const endKey of ["a", "b"])
+      assert.match(errorOf(method, { startKey: "b", endKey }), "invalid delete range command");
+    assert.is(errorOf(method, { startKey: "b", endKey: "c" }), "");
+  }
+  assert.match(errorOf("KvDeleteRange", { startKey: "b" }), "invalid delete range command");
+  assert.is(errorOf("RawDeleteRange", { startKey: "b" }), "");
+  for (const method of ["RawBatchPut", "RawBatchDelete"] as const)
+    assert.match(errorOf(method, {}), "an empty request");
+  assert.match(errorOf("RawBatchPut", { ttls: [1n] }), "ttl is not enabled");
+  const ranges = [{ startKey: "b", endKey: "b" }];
+  for (const reverse of [false, true])
+    assert.is(errorOf("RawBatchScan", { ranges, reverse, eachLimit: 1 }), "Invalid KeyRange");
+});
+
+test("a split needs a key, and names left and right only if it makes two regions", () => {
+  const cluster = new RunningCluster(1);
+  const split = (...splitKeys: string[]): TikvReply => {
+    const request = kv.SplitRegionRequest.make({
+      context: cluster.context(),
+      splitKeys: splitKeys as Key[],
+    });
+    return cluster.send({ method: "SplitRegion", request });
+  };
+  assert.is(said(split()), "region: no split key is specified");
+  const { left, right, regions } = split("x", "y").response as kv.SplitRegionResponse;
+  assert.equal([left, right, regions.length], [undefined, undefined, 3]);
 });
 
 test("a write that waits for a latch beyond its deadline is not executed", () => {

@@ -24,6 +24,8 @@ const MODULES = {
     await storage.batchPut([["a", "1"], ["b", "2"], ["c", "3"], ["d", "4"]]);
     await storage.delete("a");
     await storage.deleteRange({ start: "b", end: "d" });
+    await Promise.all([storage.batchPut([]), storage.batchDelete([])]);
+    await storage.deleteRange({ start: "d", end: "d" });
     return (await storage.batchGet(["a", "b", "c", "d"])).map(({ value }) => value[0]).join();
   } };`,
   "outside.mjs": `export const run = ({ storage }) => storage.get("z");`,

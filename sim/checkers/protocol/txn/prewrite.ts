@@ -165,21 +165,21 @@ function dataError(item: Item): Expected | undefined {
   const { key, op, row, own, request } = item;
   const inserts = op === Op.Insert || op === Op.ExpiringInsert || op === Op.CheckNotExists;
   const duplicate = inserts ? { alreadyExist: { key } } : undefined;
+  const committedDuplicate = newestPut(row, lastReadTs(request)) && duplicate;
   if (isPrewritten(item))
-    return (own?.op === Op.Put ? duplicate : undefined) ?? conflictError(item);
-  if (item.action !== DO_PESSIMISTIC_CHECK) {
     return (
-      conflictError(item) ??
-      (newestPut(row, lastReadTs(request)) && duplicate) ??
-      assertionError(item)
+      (own?.op === Op.Put ? duplicate : undefined) ?? conflictError(item) ?? committedDuplicate
     );
-  }
+  if (item.action !== DO_PESSIMISTIC_CHECK)
+    return conflictError(item) ?? committedDuplicate ?? assertionError(item);
   if (own === undefined) {
     const isUntouched = row.writes.every(({ commitTs }) => commitTs < request.startVersion);
-    return isUntouched ? assertionError(item) : lockNotFound("LockMissingAmendFail");
+    if (!isUntouched) return lockNotFound("LockMissingAmendFail");
+    const error = assertionError(item);
+    return error && (committedDuplicate ?? error);
   }
   const error = request.assertionLevel === AssertionLevel.Strict ? assertionError(item) : undefined;
-  return error && (conflictError(item) ?? error);
+  return error && (conflictError(item) ?? committedDuplicate ?? error);
 }
 
 /** A key that was not locked is checked without the rollbacks above `for_update_ts`. */

@@ -58,7 +58,7 @@ function readRow(table: Table, key: Key, read: ReadFields): KeyRead | undefined 
     const error = checksTs
       ? writeConflict("RcCheckTs", { key, startTs, primary: lock.primary }, lock)
       : { locked: expectedLock(key, lock) };
-    return { error, endsScan: false };
+    return { error, endsScan: checksTs };
   }
   const newer = checksTs ? row.writes.filter(({ commitTs }) => commitTs > startTs) : [];
   if (newer.length > 0) {

@@ -77,6 +77,7 @@ export async function rejectionRound(round: TxnRound): Promise<void> {
     [{ clusterId: 1n }, { code: INVALID_ARGUMENT }],
     [{ regionId: 1e9 }, regionError("regionNotFound")],
     [{ peer: { ...peer, storeId: 1e9 } }, regionError("storeNotMatch")],
+    [{ peer: undefined }, regionError("storeNotMatch")],
     [{ peer: { ...peer, id: 1e9 } }, regionError("mismatchPeerId")],
     [{ term: raft.term - 2 }, regionError("staleCommand")],
     [
