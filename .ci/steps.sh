@@ -24,6 +24,9 @@ accept_paths() {
       echo "# the tests of $variable also need TIDB_SERVER" && status=1
     fi
   done
+  if [[ -v TIKV_SERVER && ! -v PD_SERVER || -v PD_SERVER && ! -v TIKV_SERVER ]]; then
+    echo "# the comparison with TiKV needs both TIKV_SERVER and PD_SERVER" && status=1
+  fi
   for variable in TIDB_PORT UNISTORE_PORT; do
     [[ ! -v $variable ]] || { echo "# unset $variable: this run starts its own servers" && status=1; }
   done

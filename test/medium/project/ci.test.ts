@@ -120,6 +120,7 @@ test("a long check refuses wrong paths and arguments before it installs anything
     /^# TIDB_SERVER: \/\S+missing is not an executable file\n# PD_CTL: .*\n# JUICEFS: .*\n$/,
   );
   assert.is(refusalOf("BR=$BASH"), "# the tests of BR also need TIDB_SERVER\n");
+  assert.match(refusalOf("PD_SERVER=$BASH"), "needs both TIKV_SERVER and PD_SERVER");
   assert.match(refusalOf("TIDB_PORT=4000"), "# unset TIDB_PORT");
   assert.match(refusalOf("SEED=today"), "SEED must be a whole number");
   assert.match(refusalOf("SCENARIO_SEEDS=5"), "SCENARIO_SEEDS must be a range");
@@ -133,7 +134,10 @@ test("steps get absolute paths, and the programs without a path are named", () =
      accept_paths "$work" && step check && name_omitted`,
   );
   assert.is(status, 0, stdout);
-  assert.match(stdout, "no path is given: TICDC SYSBENCH GO_TPC PD_CTL JUICEFS\n");
+  assert.match(
+    stdout,
+    "no path is given: TICDC SYSBENCH GO_TPC TIKV_SERVER PD_SERVER PD_CTL JUICEFS\n",
+  );
 });
 
 test("a test may not be skipped for a program whose path is given", () => {

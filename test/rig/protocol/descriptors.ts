@@ -31,12 +31,13 @@ import * as resourceManager from "../../../engine/protocol/gen/resource_manager.
 /** The generator's folder, seen from `dist/test/quick/protocol/`. */
 export const GENERATOR: URL = new URL("../../../../scripts/protoc/", import.meta.url);
 
-interface Kind {
+export interface Kind {
   readonly type: string;
   readonly of?: { readonly id: string };
 }
-interface Field {
+export interface Field {
   readonly name: string;
+  readonly number: number;
   /** The text, as in the file. */
   readonly source: string;
   readonly repeated: boolean;
@@ -45,17 +46,23 @@ interface Field {
   readonly mapKey?: Kind;
   readonly kind: Kind;
 }
-interface Message {
+export interface Message {
   readonly id: string;
   readonly fields: readonly Field[];
   readonly oneofs: readonly { readonly name: string; readonly members: readonly Field[] }[];
 }
+export interface Enum {
+  readonly id: string;
+  readonly values: readonly { readonly name: string; readonly number: number }[];
+}
 type Value = Readonly<Record<string, unknown>>;
 
 const { loadFiles } = (await import(new URL("model.mjs", GENERATOR).href)) as {
-  readonly loadFiles: (
-    folder: string,
-  ) => { readonly name: string; readonly messages: readonly Message[] }[];
+  readonly loadFiles: (folder: string) => {
+    readonly name: string;
+    readonly messages: readonly Message[];
+    readonly enums: readonly Enum[];
+  }[];
 };
 const { PROTO_FOLDER } = (await import(new URL("generate.mjs", GENERATOR).href)) as {
   PROTO_FOLDER: string;
@@ -63,6 +70,7 @@ const { PROTO_FOLDER } = (await import(new URL("generate.mjs", GENERATOR).href))
 
 const files = loadFiles(PROTO_FOLDER);
 const messages = new Map(files.flatMap((file) => file.messages.map((m) => [m.id, m] as const)));
+const enums = new Map(files.flatMap((file) => file.enums.map((e) => [e.id, e] as const)));
 const codecs = new Map(
   [
     accesspb,
@@ -128,10 +136,16 @@ export function peerForm(name: string, value: Value): unknown {
   return type.toObject(message, { longs: String, bytes: Array, defaults: true });
 }
 
-function messageOf(name: string): Message {
+export function messageOf(name: string): Message {
   const message = messages.get(name);
   if (message === undefined) throw new Error(`no message ${name}`);
   return message;
+}
+
+export function enumOf(name: string): Enum {
+  const found = enums.get(name);
+  if (found === undefined) throw new Error(`no enum ${name}`);
+  return found;
 }
 
 /** Arbitrary values of the message, with nested messages up to `depth`. */

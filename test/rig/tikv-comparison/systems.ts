@@ -45,8 +45,6 @@ const DURATIONS_MS = {
 
 const TIKV_STORE = {
   ...Object.fromEntries(Object.entries(DURATIONS_MS).map(([name, ms]) => [name, `${ms}ms`])),
-  // TiKV acknowledges a pipelined lock before reads can see it, so their replies would vary.
-  "pessimistic-txn.pipelined": false,
   "storage.reserve-space": "0",
   "storage.block-cache.capacity": "256MB",
   "raftstore.capacity": "1GB",
@@ -59,12 +57,15 @@ const TIKV_PD = { "dashboard.enable-telemetry": false };
 /** PD would split the first region at the bounds of its default keyspace, at no certain time. */
 const NO_PATROL = { "schedule.patrol-region-interval": "1h" };
 
+/** A pipelined lock is acknowledged before reads can see it, so their replies would vary. */
+const BOTH_STORES: TikvFile = { "pessimistic-txn.pipelined": false };
 const BOTH_PD: PdFile = { "replication.max-replicas": 1 };
 
 export async function startRutile(settings: Settings): Promise<System> {
   const cluster = await startSmallCluster({
-    tikv: { ...DURATIONS_MS, ...settings.store },
-    pd: { ...BOTH_PD, ...settings.pd },
+    tikv: { ...DURATIONS_MS, ...BOTH_STORES, ...settings.store },
+    // TiKV collects garbage only when a client asks for it.
+    pd: { ...BOTH_PD, "gc.enable": false, ...settings.pd },
   });
   return { name: "Rutile", pd: cluster.pd, assertRunning: () => {}, stop: () => cluster.stop() };
 }
@@ -101,7 +102,7 @@ export async function startTikv(programs: TikvPrograms, settings: Settings): Pro
     const store = await nodes.store(
       "tikv-server",
       [pd],
-      tomlOf({ ...TIKV_STORE, ...settings.store }),
+      tomlOf({ ...TIKV_STORE, ...BOTH_STORES, ...settings.store }),
     );
     await start(store, programs.store);
     return { name: "TiKV", pd: pd.address, assertRunning, stop };
