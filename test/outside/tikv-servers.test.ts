@@ -4,11 +4,12 @@
  * number. With `--update`, the test records TiKV's replies for `slow/protocol/tikv-replies`.
  */
 import * as assert from "uvu/assert";
-import { afterRun, skip, suite } from "../harness.ts";
+import { afterRun, suite } from "../harness.ts";
 import { UPDATING } from "../rig/docs/pages.ts";
 import { SEED } from "../rig/runner/seed.ts";
 import { numberFrom } from "../rig/runner/variables.ts";
 import { compare } from "../rig/tikv-comparison/compare.ts";
+import { programOf, tikvPrograms } from "../rig/tikv-comparison/programs.ts";
 import { writeRecording } from "../rig/tikv-comparison/recording.ts";
 import { casesOf, SUITES } from "../rig/tikv-comparison/suites.ts";
 import { startTikv } from "../rig/tikv-comparison/systems.ts";
@@ -19,19 +20,16 @@ const test = suite("outside/TiKV's servers");
 const SIZE = UPDATING ? 3 : numberFrom("COMPARE_SIZE", 10);
 const totals = new Totals();
 
-const pathOf = (variable: string): string =>
-  process.env[variable] ?? skip(`${variable} is not set`);
-
 for (const one of SUITES) {
   test(`every difference from TiKV has a listed cause: ${one.name}`, async () => {
-    const programs = { store: pathOf("TIKV_SERVER"), pd: pathOf("PD_SERVER") };
+    const programs = tikvPrograms();
     let unexplained = 0;
     const transcripts = await compare(
       {
         suite: one,
         cases: casesOf(one, SEED, SIZE),
         startReference: () => startTikv(programs, one.settings),
-        pdCtl: one.needsPdCtl && pathOf("PD_CTL"),
+        pdCtl: one.needsPdCtl && programOf("PD_CTL"),
         report(description) {
           unexplained += 1;
           console.log(`\n${description}`);
