@@ -73,10 +73,11 @@ test("the manual's table names exactly the accepted causes", () => {
 test("no cause hides a reply that has lost its content, or a call that has failed", async () => {
   const wrongReplies: readonly JsonObject[] = [{}, { status: 13 }, { error: { abort: "failed" } }];
   const hidden = new Set<string>();
-  for (const {
-    tikv: { exchanges },
-    rutile,
-  } of await allReplayed()) {
+  for (const { tikv, rutile } of await allReplayed()) {
+    const exchanges = tikv.exchanges.slice(
+      0,
+      tikv.isGenerated ? judge(tikv, rutile).length : undefined,
+    );
     for (const [i, exchange] of exchanges.entries()) {
       for (const wrong of wrongReplies.filter(
         (one) => show(one) !== show(rutile.exchanges[i]!.reply),

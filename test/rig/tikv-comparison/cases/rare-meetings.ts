@@ -83,6 +83,16 @@ const MEETINGS: Readonly<Record<string, readonly Step[]>> = {
       ...pessimistic("DO_PESSIMISTIC_CHECK", "t2"),
     }),
   ],
+  "the first lock of a prewrite that falls back at its second": [
+    prewrite("@b", "t0", { primaryLock: key }),
+    prewrite(key, "t0", {
+      mutations: [{ key }, { key: "@b" }],
+      useAsyncCommit: true,
+      secondaries: ["@b"],
+      minCommitTs: "t6+1",
+    }),
+    store("KvScanLock", { startKey: "@", endKey: "@b", maxVersion: "t7" }),
+  ],
   "a renewed lock after a heartbeat": [
     lock(key, "t0", { lockTtl: 1000 }),
     store("KvTxnHeartBeat", { primaryLock: key, startVersion: "t0", adviseLockTtl: LONG_TTL_MS }),

@@ -65,7 +65,6 @@ const keysAndValues = (): Step[] => [
     store("RawBatchScan", { eachLimit: 1 }),
     store("RawChecksum", {}),
   ].map((step) => labelled("of nothing", step)),
-  labelled("of nothing, with a TTL", store("RawBatchPut", { ttls: [1] })),
   {
     label: "of raw calls",
     kind: "batch",
@@ -92,6 +91,7 @@ const ttls = (): Step[] => [
 ];
 
 const expiry = (): Step[] => [
+  labelled("of nothing, with a TTL", store("RawBatchPut", { ttls: [1] })),
   labelled("of no key", store("RawGetKeyTTL", { key: "@a" })),
   store("RawBatchPut", { pairs: pairsOf("@a", "@b", "@c"), ttls: [1, 0, 1] }),
   labelled("without a TTL", store("RawGetKeyTTL", { key: "@b" })),

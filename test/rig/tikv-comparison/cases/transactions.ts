@@ -40,7 +40,12 @@ function* whileComparable(steps: Steps): Steps {
   const earlier: Exchange[] = [];
   for (let next = steps.next(); !next.done; next = steps.next(earlier.at(-1)!.reply)) {
     const exchange = { step: next.value, reply: yield next.value };
-    if (isPartialFlush(exchange) || mayLockAfterCommit(earlier, exchange)) return;
+    if (
+      isPartialFlush(exchange) ||
+      mayFallBackMidway(exchange) ||
+      mayLockAfterCommit(earlier, exchange)
+    )
+      return;
     earlier.push(exchange);
   }
 }
@@ -52,6 +57,14 @@ function isPartialFlush({ step, reply }: Exchange): boolean {
   if (step.kind !== "store" || step.method !== "KvFlush") return false;
   const { errors = [] } = reply as StoreReply<"KvFlush">;
   return errors[0]?.locked !== undefined && errors.length < step.request.mutations!.length;
+}
+
+/** TiKV's locks before the key that causes a fallback stay those of an asynchronous commit. */
+function mayFallBackMidway({ step, reply }: Exchange): boolean {
+  if (step.kind !== "store" || step.method !== "KvPrewrite") return false;
+  const { useAsyncCommit, maxCommitTs, mutations = [] } = step.request;
+  const hasFallenBack = useAsyncCommit === true && !hasFailed(reply) && !("minCommitTs" in reply);
+  return hasFallenBack && maxCommitTs === undefined && mutations.length > 1;
 }
 
 /** The rollback of a lock on a key that its transaction has committed ends TiKV's process. */

@@ -34,11 +34,7 @@ export const LIMIT_CAUSES: readonly Cause[] = [
     ["RawGet in the column family default"],
     (reply) => reply["value"] === "v",
   ),
-  {
-    name: "ttl-probe",
-    explains: ({ step, replies }) =>
-      isTitled(step, "RawBatchPut of nothing, with a TTL") && says(replies.tikv, "error", /empty request/) && isEmpty(replies.rutile),
-  },
+  fixed("ttl-probe", ["RawBatchPut of nothing, with a TTL"], isEmpty),
   fixed("existing-border", ["SplitRegion at the region's start"], (reply) => has(reply, "regions")),
   fixed("clipped-lock-scan", ["KvScanLock outside the region"], isEmpty),
   fixed(

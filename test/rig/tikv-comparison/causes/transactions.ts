@@ -34,6 +34,13 @@ export const TRANSACTION_CAUSES: readonly Cause[] = [
       ) && isEmpty(replies.rutile),
   },
   {
+    name: "whole-fallback",
+    explains: ({ step, path, rutile }) =>
+      isTitled(step, "KvScanLock the first lock of a prewrite that falls back at its second") &&
+      /^locks\.(useAsyncCommit|secondaries)$/.test(path) &&
+      rutile === undefined,
+  },
+  {
     name: "blocked-flush",
     explains: ({ step, replies }) =>
       isTitled(step, "KvGet the free key of a flush that has met a lock") &&
@@ -140,7 +147,9 @@ function looksBelowSharedLock({ step, replies: { tikv, rutile }, earlier }: Diff
       says(reply, "action", /^(TTLExpire|LockNotExist)Rollback$/) ||
       (requestOf(step)["keys"] as Json[] | undefined)?.includes(primaryKey!) === true,
   );
-  return rollbacks.length > 0 ? isEmpty(rutile) : has(rutile, "error.txnNotFound") || says(rutile, "action", /^LockNotExist/);
+  return rollbacks.length > 0
+    ? isEmpty(rutile)
+    : has(rutile, "error.txnNotFound") || says(rutile, "action", /^LockNotExist/);
 }
 
 function refusesLateSharedLock(difference: Difference): boolean {
