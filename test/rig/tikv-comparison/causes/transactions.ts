@@ -3,6 +3,7 @@ import type { Difference } from "../differences.ts";
 import {
   callsFor,
   commitTsOf,
+  hasFailed,
   hasRenewedLock,
   isCallOf,
   magnitudeOf,
@@ -95,7 +96,9 @@ function actsOnRaisedField(difference: Difference): boolean {
 function remembersOverlappedRollback(difference: Difference): boolean {
   const { step, earlier, replies } = difference;
   const txn = transactionOf(step);
-  const isCommitTs = earlier.some(({ step }) => commitTsOf(step) === txn);
+  const isCommitTs = earlier.some(
+    ({ step, reply }) => commitTsOf(step) === txn && !hasFailed(reply),
+  );
   const rollbacks = callsFor(difference.earlier, txn, "KvBatchRollback", "KvResolveLock");
   if (txn === undefined || !isCommitTs || rollbacks.length === 0) return false;
   const { tikv, rutile } = replies;
