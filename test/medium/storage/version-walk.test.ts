@@ -35,7 +35,7 @@ const { SI, RC, RCCheckTS } = IsolationLevel;
 const RUNS = { numRuns: 200 };
 /** A slice passes at least one entry, and no history has more. */
 const MAX_SLICES = 3000;
-const NEWER = "a newer version";
+const CONFLICT = "a conflict with a newer version or a lock";
 
 const anyWork = fc.constantFrom(1, 512, 2000, 10_000, 1e9);
 const anyLocks = fc.subarray(KEYS.map((_, index): bigint => lockTsOf(index)));
@@ -74,14 +74,18 @@ const rangeOf = ({ startKey, endKey, reverse }: ScanRequest) =>
   reverse ? { start: endKey, end: startKey } : { start: startKey, end: endKey };
 
 /** What point reads find at one key. */
-function pairAt(data: Layered, request: ScanRequest, key: Key): KvPair | typeof NEWER | undefined {
+function pairAt(
+  data: Layered,
+  request: ScanRequest,
+  key: Key,
+): KvPair | typeof CONFLICT | undefined {
   const { keyOnly, withTimestamps, changedAfter } = request;
   const reader = new MvccReader(data.flat.data.snapshot());
   const snapshot = snapshotOf(request.context, request.version);
   const found = readKey(reader, snapshot, key, { keyOnly, needCommitTs: withTimestamps });
   if (!found.ok) {
     const error = keyErrorOf(found.refusal);
-    return error.conflict?.conflictCommitTs ? NEWER : KvPair.make({ error });
+    return error.conflict === undefined ? KvPair.make({ error }) : CONFLICT;
   }
   if (!withTimestamps) return found.value && KvPair.make({ ...found.value, key, commitTs: 0n });
   const versions = reader.versions(encodeKey(key));
@@ -93,14 +97,14 @@ function pairAt(data: Layered, request: ScanRequest, key: Key): KvPair | typeof 
   return KvPair.make({ key, value, commitTs, startTs, expiresAtMs, isDeleted: type === "delete" });
 }
 
-function expected(data: Layered, request: ScanRequest): readonly KvPair[] | typeof NEWER {
+function expected(data: Layered, request: ScanRequest): readonly KvPair[] | typeof CONFLICT {
   const { start, end } = rangeOf(request);
   const keys = KEYS.filter((key) => key >= start && (end === EMPTY_KEY || key < end));
   const pairs: KvPair[] = [];
   let seen = 0;
   for (const key of request.reverse ? keys.toReversed() : keys) {
     const pair = pairs.length < request.limit ? pairAt(data, request, key) : undefined;
-    if (pair === NEWER) return pair;
+    if (pair === CONFLICT) return pair;
     if (pair === undefined) continue;
     if (pair.error !== undefined || seen++ % (request.sampleStep || 1) === 0) pairs.push(pair);
   }
@@ -161,7 +165,7 @@ test("scans agree with point reads, also with the empty ranges of earlier scans"
         const request = plain.reverse ? plain : { ...plain, ...variant };
         const responses = slices.run(request, work);
         const isRefused = responses.at(-1)!.error?.conflict !== undefined;
-        const found = isRefused ? NEWER : responses.flatMap(({ pairs }) => pairs);
+        const found = isRefused ? CONFLICT : responses.flatMap(({ pairs }) => pairs);
         assert.is(textOf(found), textOf(expected(data, request)));
       }
     }),
@@ -211,7 +215,7 @@ test("counts agree with point reads", async () => {
         const { start: startKey, end: endKey } = rangeOf(scan);
         const request = { ...scan, startKey, endKey, reverse: false, countLimit: scan.limit };
         const all = expected(data, request);
-        if (all === NEWER) continue;
+        if (all === CONFLICT) continue;
         const responses = slices.run(request, work);
         const pairs = responses.flatMap((response) => response.pairs);
         const locked = all.find(({ error }) => error !== undefined);
@@ -260,7 +264,7 @@ test("the coprocessor's batches agree with point reads, up to the first refusal"
           if (!(error instanceof RequestFailure)) throw error;
           found.push(KvPair.make({ error: keyErrorOf(error.refusal!) }));
         }
-        if (all === NEWER) {
+        if (all === CONFLICT) {
           assert.ok(found.at(-1)?.error?.conflict);
           continue;
         }

@@ -1,8 +1,7 @@
 /** What the earlier requests of a case tell about its transactions. */
 import type { Exchange, Json, JsonObject, Step } from "./steps.ts";
 
-export const requestOf = (step: Step): JsonObject =>
-  step.kind === "store" ? (step.request as JsonObject) : {};
+export const requestOf = (step: Step): JsonObject => (step.kind === "store" ? step.request : {});
 
 export const isCallOf = (step: Step, ...methods: string[]): boolean =>
   "method" in step && methods.includes(step.method);
