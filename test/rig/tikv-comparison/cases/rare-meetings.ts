@@ -93,6 +93,19 @@ const MEETINGS: Readonly<Record<string, readonly Step[]>> = {
     }),
     store("KvScanLock", { startKey: "@", endKey: "@b", maxVersion: "t7" }),
   ],
+  "a repeated prewrite of a transaction that has committed its second key": [
+    prewrite("@b", "t0", { mutations: [{ key }, { key: "@b" }] }),
+    commit("@b", "t0", "t1"),
+    prewrite("@b", "t0", {
+      mutations: [{ key }, { key: "@b" }],
+      useAsyncCommit: true,
+      secondaries: [key],
+    }),
+  ],
+  "an asynchronous commit below the minimum of a secondary": [
+    prewrite(key, "t0", { primaryLock: "@p", useAsyncCommit: true, minCommitTs: "t7+1" }),
+    store("KvResolveLock", { startVersion: "t0", commitVersion: "t6" }),
+  ],
   "a renewed lock after a heartbeat": [
     lock(key, "t0", { lockTtl: 1000 }),
     store("KvTxnHeartBeat", { primaryLock: key, startVersion: "t0", adviseLockTtl: LONG_TTL_MS }),

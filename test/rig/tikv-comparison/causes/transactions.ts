@@ -22,6 +22,8 @@ export const TRANSACTION_CAUSES: readonly Cause[] = [
   { name: "renewed-lock-lives", changesData: true, explains: actsOnRaisedField },
   { name: "overlapped-rollback", changesData: true, explains: remembersOverlappedRollback },
   { name: "second-commit", changesData: true, explains: namesFirstCommit },
+  { name: "committed-prewrite", explains: namesCommitInPrewrite },
+  { name: "late-secondary", changesData: true, explains: commitsLateSecondary },
   { name: "resolution-below-start", changesData: true, explains: refusesResolution },
   { name: "shared-primary", changesData: true, explains: looksBelowSharedLock },
   { name: "late-shared-lock", changesData: true, explains: refusesLateSharedLock },
@@ -127,6 +129,27 @@ function namesFirstCommit({ step, path, tikv, rutile, earlier }: Difference): bo
     reply["onePcCommitTs"],
   ]);
   return tikv !== undefined && rutile !== undefined && commitTimestamps.includes(rutile);
+}
+
+function namesCommitInPrewrite({ step, path, tikv, rutile, earlier }: Difference): boolean {
+  const commits = callsFor(earlier, transactionOf(step), "KvCommit", "KvResolveLock");
+  return (
+    isCallOf(step, "KvPrewrite") &&
+    (path === "minCommitTs" || path === "onePcCommitTs") &&
+    tikv === undefined &&
+    commits.some(({ step, reply }) => rutile === (reply["commitVersion"] ?? commitTsOf(step)))
+  );
+}
+
+function commitsLateSecondary({ step, replies, earlier }: Difference): boolean {
+  const key = fieldAt(replies.tikv, "error.commitTsExpired.key");
+  const isAsyncSecondary = callsFor(earlier, transactionOf(step), "KvPrewrite").some(
+    ({ step, reply }) =>
+      has(reply, "minCommitTs") &&
+      requestOf(step)["primaryLock"] !== key &&
+      mutationsOf(step).some((mutation) => mutation["key"] === key),
+  );
+  return isCallOf(step, "KvResolveLock") && isAsyncSecondary && isEmpty(replies.rutile);
 }
 
 function refusesResolution({ step, replies }: Difference): boolean {
