@@ -177,7 +177,8 @@ function commandOf({ method }: StoreCall, request: Request): Command | undefined
 }
 
 const isRouteError = (error: RegionError | undefined): boolean =>
-  (error?.epochNotMatch ?? error?.notLeader ?? error?.regionNotFound) !== undefined;
+  (error?.epochNotMatch ?? error?.notLeader ?? error?.regionNotFound ?? error?.staleCommand) !==
+  undefined;
 
 const isBrief = (error: RegionError | undefined): boolean =>
   (error?.readIndexNotReady ?? error?.maxTimestampNotSynced) !== undefined;

@@ -19,7 +19,11 @@ import { type Cause, fieldAt, has, isEmpty, isTitled, says } from "./cause.ts";
 export const TRANSACTION_CAUSES: readonly Cause[] = [
   { name: "unlocked-key", changesData: true, explains: checksUnlockedKey },
   { name: "renewed-lock", explains: keepsRaisedField },
-  { name: "renewed-lock-lives", changesData: true, explains: actsOnRaisedField },
+  {
+    name: "renewed-lock-lives",
+    changesData: true,
+    explains: (difference) => actsOnRaisedField(difference) || readsBelowPushedLock(difference),
+  },
   { name: "overlapped-rollback", changesData: true, explains: remembersOverlappedRollback },
   { name: "second-commit", changesData: true, explains: namesFirstCommit },
   { name: "committed-prewrite", explains: namesCommitInPrewrite },
@@ -92,6 +96,21 @@ function actsOnRaisedField(difference: Difference): boolean {
     return says(tikv, "action", /^TTLExpire/) && has(rutile, "lockInfo");
   if (isCallOf(step, "KvCleanup")) return isEmpty(tikv) && has(rutile, "error.locked");
   return isCallOf(step, "KvCommit", "KvResolveLock") && has(rutile, "error.commitTsExpired");
+}
+
+/** A read meets a lock in TiKV whose transaction had promised to commit after that read. */
+function readsBelowPushedLock({ step, replies: { tikv, rutile }, earlier }: Difference): boolean {
+  if (!isCallOf(step, "KvGet", "KvBatchGet", "KvScan")) return false;
+  if (has(rutile, "status") || has(rutile, "regionError") || has(rutile, "error.abort"))
+    return false;
+  const version = magnitudeOf(requestOf(step)["version"]);
+  return [tikv, ...((tikv["pairs"] ?? []) as Json[])].some((part) => {
+    const txn = fieldAt(part, "error.locked.lockVersion");
+    const promises = callsFor(earlier, txn, "KvCheckTxnStatus", "KvTxnHeartBeat").map(
+      ({ step, reply }) => fieldAt(reply, "lockInfo.minCommitTs") ?? requestOf(step)["minCommitTs"],
+    );
+    return hasRenewedLock(earlier, txn) && promises.some((ts) => magnitudeOf(ts) > version);
+  });
 }
 
 /** Rutile knows of a rollback whose start timestamp is another transaction's commit timestamp. */
