@@ -156,8 +156,9 @@ function checkVersions(
   } else {
     const newest = checkNewer(versions, txn, mutation);
     if (!newest.ok) return newest;
-    // As in TiKV, a committed value counts even if an earlier flush has deleted it.
-    const absent = checkAbsence(versions, txn, mutation, newest.value);
+    // TiDB forgets a flushed delete, and sends an insert when the statement writes that key again.
+    const isDeleted = held.type === "prewritten" && held.lock.type === "delete";
+    const absent = isDeleted ? undefined : checkAbsence(versions, txn, mutation, newest.value);
     if (absent !== undefined) return refused(absent);
     newestRead = { version: newest.value };
   }

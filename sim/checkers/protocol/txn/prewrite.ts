@@ -168,7 +168,9 @@ function dataError(item: Item): Expected | undefined {
   const committedDuplicate = newestPut(row, lastReadTs(request)) && duplicate;
   if (isPrewritten(item))
     return (
-      (own?.op === Op.Put ? duplicate : undefined) ?? conflictError(item) ?? committedDuplicate
+      (own?.op === Op.Put ? duplicate : undefined) ??
+      conflictError(item) ??
+      (own?.op === Op.Del ? undefined : committedDuplicate)
     );
   if (item.action !== DO_PESSIMISTIC_CHECK)
     return conflictError(item) ?? committedDuplicate ?? assertionError(item);

@@ -31,6 +31,7 @@ export const TRANSACTION_CAUSES: readonly Cause[] = [
   { name: "resolution-below-start", changesData: true, explains: refusesResolution },
   { name: "shared-primary", changesData: true, explains: looksBelowSharedLock },
   { name: "late-shared-lock", changesData: true, explains: refusesLateSharedLock },
+  { name: "flushed-delete", changesData: true, explains: insertsOverFlushedDelete },
   {
     name: "shared-lock-kept",
     explains: ({ step, replies }) =>
@@ -206,4 +207,13 @@ function refusesLateSharedLock(difference: Difference): boolean {
     prewrites.some((one) => sharesLock(one.step)) &&
     says(replies.rutile, "errors.abort", /^LockTypeNotMatch/)
   );
+}
+
+/** TiKV finds a duplicate at a key that the transaction's last flush of it has deleted. */
+function insertsOverFlushedDelete({ step, replies, earlier }: Difference): boolean {
+  const key = fieldAt(replies.tikv, "errors.alreadyExist.key");
+  const last = callsFor(earlier, transactionOf(step), "KvFlush")
+    .flatMap(({ step }) => mutationsOf(step))
+    .findLast((mutation) => mutation["key"] === key && mutation["op"] !== "CheckNotExists");
+  return isCallOf(step, "KvFlush") && last?.["op"] === "Del" && isEmpty(replies.rutile);
 }
