@@ -1,5 +1,6 @@
 /** Validates the keys of a request. */
 import type { Ticket } from "../../base/ids.ts";
+import { isEmptyRange } from "../../base/range.ts";
 import {
   type Footprint,
   footprintOf,
@@ -75,9 +76,11 @@ export function refuseInvalid(
     const detail = "file-based transactions (txn_file_chunks) are not supported";
     return refuseCall(method, { type: "invalid_request", detail });
   }
-  // As in TiKV, an empty end key is the least of all keys here, and not the absence of a bound.
-  if (method === "KvDeleteRange" && call.request.startKey >= call.request.endKey)
-    return refuseCall(method, { type: "invalid_request", detail: EMPTY_DELETION });
+  if (method === "KvDeleteRange") {
+    const { startKey: start, endKey: end } = call.request;
+    if (isEmptyRange({ start, end }))
+      return refuseCall(method, { type: "invalid_request", detail: EMPTY_DELETION });
+  }
   const malformed =
     method === "KvPrewrite" && call.request.range && checkRangePrewrite(call.request);
   if (malformed) return refuseCall(method, malformed);

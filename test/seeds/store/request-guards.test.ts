@@ -80,10 +80,9 @@ test("a write that covers no key is refused, and so is a batch scan of an empty 
   for (const method of ["KvDeleteRange", "RawDeleteRange"] as const) {
     for (const endKey of ["a", "b"])
       assert.match(errorOf(method, { startKey: "b", endKey }), "invalid delete range command");
-    assert.is(errorOf(method, { startKey: "b", endKey: "c" }), "");
+    for (const range of [{ startKey: "b", endKey: "c" }, { startKey: "b" }, {}])
+      assert.is(errorOf(method, range), "");
   }
-  assert.match(errorOf("KvDeleteRange", { startKey: "b" }), "invalid delete range command");
-  assert.is(errorOf("RawDeleteRange", { startKey: "b" }), "");
   for (const method of ["RawBatchPut", "RawBatchDelete"] as const)
     assert.match(errorOf(method, {}), "an empty request");
   assert.match(errorOf("RawBatchPut", { ttls: [1n] }), "ttl is not enabled");

@@ -36,6 +36,7 @@ export const LIMIT_CAUSES: readonly Cause[] = [
   ),
   fixed("ttl-probe", ["RawBatchPut of nothing, with a TTL"], isEmpty),
   fixed("existing-border", ["SplitRegion at the region's start"], (reply) => has(reply, "regions")),
+  fixed("open-deletion", ["KvDeleteRange without an end"], isEmpty),
   fixed("clipped-lock-scan", ["KvScanLock outside the region"], isEmpty),
   fixed(
     "down-from-empty-key",
