@@ -35,7 +35,7 @@ const { SI, RC, RCCheckTS } = IsolationLevel;
 const RUNS = { numRuns: 200 };
 /** A slice passes at least one entry, and no history has more. */
 const MAX_SLICES = 3000;
-const CONFLICT = "a conflict with a newer version or a lock";
+const NEWER = "a newer version";
 
 const anyWork = fc.constantFrom(1, 512, 2000, 10_000, 1e9);
 const anyLocks = fc.subarray(KEYS.map((_, index): bigint => lockTsOf(index)));
@@ -74,18 +74,14 @@ const rangeOf = ({ startKey, endKey, reverse }: ScanRequest) =>
   reverse ? { start: endKey, end: startKey } : { start: startKey, end: endKey };
 
 /** What point reads find at one key. */
-function pairAt(
-  data: Layered,
-  request: ScanRequest,
-  key: Key,
-): KvPair | typeof CONFLICT | undefined {
+function pairAt(data: Layered, request: ScanRequest, key: Key): KvPair | typeof NEWER | undefined {
   const { keyOnly, withTimestamps, changedAfter } = request;
   const reader = new MvccReader(data.flat.data.snapshot());
   const snapshot = snapshotOf(request.context, request.version);
   const found = readKey(reader, snapshot, key, { keyOnly, needCommitTs: withTimestamps });
   if (!found.ok) {
     const error = keyErrorOf(found.refusal);
-    return error.conflict === undefined ? KvPair.make({ error }) : CONFLICT;
+    return error.conflict?.conflictCommitTs ? NEWER : KvPair.make({ error });
   }
   if (!withTimestamps) return found.value && KvPair.make({ ...found.value, key, commitTs: 0n });
   const versions = reader.versions(encodeKey(key));
@@ -97,14 +93,14 @@ function pairAt(
   return KvPair.make({ key, value, commitTs, startTs, expiresAtMs, isDeleted: type === "delete" });
 }
 
-function expected(data: Layered, request: ScanRequest): readonly KvPair[] | typeof CONFLICT {
+function expected(data: Layered, request: ScanRequest): readonly KvPair[] | typeof NEWER {
   const { start, end } = rangeOf(request);
   const keys = KEYS.filter((key) => key >= start && (end === EMPTY_KEY || key < end));
   const pairs: KvPair[] = [];
   let seen = 0;
   for (const key of request.reverse ? keys.toReversed() : keys) {
     const pair = pairs.length < request.limit ? pairAt(data, request, key) : undefined;
-    if (pair === CONFLICT) return pair;
+    if (pair === NEWER) return pair;
     if (pair === undefined) continue;
     if (pair.error !== undefined || seen++ % (request.sampleStep || 1) === 0) pairs.push(pair);
   }
@@ -165,8 +161,12 @@ test("scans agree with point reads, also with the empty ranges of earlier scans"
         const request = plain.reverse ? plain : { ...plain, ...variant };
         const responses = slices.run(request, work);
         const isRefused = responses.at(-1)!.error?.conflict !== undefined;
-        const found = isRefused ? CONFLICT : responses.flatMap(({ pairs }) => pairs);
-        assert.is(textOf(found), textOf(expected(data, request)));
+        const found = isRefused ? NEWER : responses.flatMap(({ pairs }) => pairs);
+        const all = expected(data, request);
+        // With RCCheckTS a lock is a conflict too, which fails the whole scan.
+        const lock = all === NEWER ? undefined : all.find(({ error }) => error?.conflict);
+        if (lock === undefined) assert.is(textOf(found), textOf(all));
+        else assert.equal(responses.at(-1)!.error, lock.error);
       }
     }),
     RUNS,
@@ -215,7 +215,7 @@ test("counts agree with point reads", async () => {
         const { start: startKey, end: endKey } = rangeOf(scan);
         const request = { ...scan, startKey, endKey, reverse: false, countLimit: scan.limit };
         const all = expected(data, request);
-        if (all === CONFLICT) continue;
+        if (all === NEWER) continue;
         const responses = slices.run(request, work);
         const pairs = responses.flatMap((response) => response.pairs);
         const locked = all.find(({ error }) => error !== undefined);
@@ -264,7 +264,7 @@ test("the coprocessor's batches agree with point reads, up to the first refusal"
           if (!(error instanceof RequestFailure)) throw error;
           found.push(KvPair.make({ error: keyErrorOf(error.refusal!) }));
         }
-        if (all === CONFLICT) {
+        if (all === NEWER) {
           assert.ok(found.at(-1)?.error?.conflict);
           continue;
         }
