@@ -4,7 +4,7 @@
  */
 import { fail, unreachable } from "../base/assert.ts";
 import { EMPTY_KEY, type Key } from "../base/bytes.ts";
-import { isEmptyRange, type KeyRange, within } from "../base/range.ts";
+import { type KeyRange, within } from "../base/range.ts";
 import { EMPTY_DELETION } from "../mvcc/command/delete-range.ts";
 import type { RawCommand, RawMode, RawResult } from "./command.ts";
 import {
@@ -146,12 +146,13 @@ export function commandsOf(call: RawWrite, mode: RawMode, nowSeconds: number): T
 
 /**
  * The error for a client's write that covers no key. An upload may be empty, and so may a batch
- * with a TTL, by which a restore asks whether TTLs are enabled.
+ * with a TTL, by which a restore asks whether TTLs are enabled. So may a range with equal bounds:
+ * TiKV's clients pass one on, and Java's repeats a refused deletion for ten minutes.
  */
 export function emptyWriteError({ method, request }: RawWrite): string | undefined {
   switch (method) {
     case "RawDeleteRange":
-      return isEmptyRange({ start: request.startKey, end: request.endKey })
+      return request.endKey !== EMPTY_KEY && request.startKey > request.endKey
         ? EMPTY_DELETION
         : undefined;
     case "RawBatchDelete":

@@ -78,15 +78,17 @@ test("a write that covers no key is refused, and so is a batch scan of an empty 
       : (response as kv.RawPutResponse).error;
   };
   for (const method of ["KvDeleteRange", "RawDeleteRange"] as const) {
-    for (const endKey of ["a", "b"])
-      assert.match(errorOf(method, { startKey: "b", endKey }), "invalid delete range command");
+    assert.match(errorOf(method, { startKey: "b", endKey: "a" }), "invalid delete range command");
     for (const range of [{ startKey: "b", endKey: "c" }, { startKey: "b" }, {}])
       assert.is(errorOf(method, range), "");
   }
+  const empty = { startKey: "b", endKey: "b" };
+  assert.match(errorOf("KvDeleteRange", empty), "invalid delete range command");
+  assert.is(errorOf("RawDeleteRange", empty), "");
   for (const method of ["RawBatchPut", "RawBatchDelete"] as const)
     assert.match(errorOf(method, {}), "an empty request");
   assert.match(errorOf("RawBatchPut", { ttls: [1n] }), "ttl is not enabled");
-  const ranges = [{ startKey: "b", endKey: "b" }];
+  const ranges = [empty];
   for (const reverse of [false, true])
     assert.is(errorOf("RawBatchScan", { ranges, reverse, eachLimit: 1 }), "Invalid KeyRange");
 });

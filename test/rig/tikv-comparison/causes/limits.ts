@@ -49,6 +49,14 @@ export const LIMIT_CAUSES: readonly Cause[] = [
   { name: "deleted-ttl", explains: missesDeletedKey },
   { name: "outside-region", explains: sendsToOtherRegion },
   {
+    name: "equal-bounds",
+    explains: ({ step, replies }) =>
+      isCallOf(step, "RawDeleteRange") &&
+      requestOf(step)["startKey"] === requestOf(step)["endKey"] &&
+      says(replies.tikv, "regionError.message", /invalid delete range command/) &&
+      isEmpty(replies.rutile),
+  },
+  {
     name: "empty-deletion",
     explains: ({ step, replies }) =>
       isCallOf(step, "KvDeleteRange", "RawDeleteRange") &&
