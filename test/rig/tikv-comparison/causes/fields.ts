@@ -45,6 +45,7 @@ export const FIELD_CAUSES: readonly Cause[] = [
     explains: ({ path, tikv, replies }) =>
       /^data\.warning(s|Count)$/.test(path) &&
       tikv === undefined &&
+      has(replies.rutile, "data.warnings") &&
       itemsOf(fieldAt(replies.rutile, "data.warnings")).every(
         ({ code }) => code === DIVISION_BY_ZERO,
       ),
