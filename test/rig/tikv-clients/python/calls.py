@@ -6,6 +6,9 @@ import sys
 
 from tikv_client.asynchronous import RawClient, TransactionClient
 
+# The transaction of the latest `begin`.
+begun = []
+
 
 def found(pairs):
     return " ".join(["ok", *(f"{key.decode()}={(value or b'').decode()}" for key, value in pairs)])
@@ -16,7 +19,7 @@ async def read(source, verb, args):
         return found([(args[0], await source.get(args[0]))])
     if verb == b"batch-get":
         return found(await source.batch_get(args))
-    return found(await source.scan(args[0], args[1], 1000))
+    return found(await source.scan(args[0], args[1] if args[1:] else None, 1000))
 
 
 async def raw(client, verb, *args):
@@ -31,7 +34,19 @@ async def raw(client, verb, *args):
     return "ok"
 
 
+async def step(txn, verb, *args):
+    if verb == b"get":
+        return await read(txn, verb, args)
+    await (txn.put(args[1], args[0]) if verb == b"put" else txn.commit())
+    return "ok"
+
+
 async def transactional(client, verb, *args):
+    if verb == b"begin":
+        begun[:] = [await client.begin(b"pessimistic" in args[0])]
+        return "ok"
+    if verb == b"then":
+        return await step(begun[0], *args)
     if verb != b"append":
         return await read(client.snapshot(await client.current_timestamp(), False), verb, list(args))
     how, suffix, *keys = args

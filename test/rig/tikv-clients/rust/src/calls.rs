@@ -1,10 +1,14 @@
 //! Makes the calls that standard input names. `chaos/program.ts` describes the lines.
 
-use tikv_client::{KvPair, RawClient, Transaction, TransactionClient};
+use tikv_client::{BoundRange, KvPair, RawClient, TimestampExt, Transaction, TransactionClient};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
+use tokio::sync::Mutex;
 
 use crate::Result;
 use crate::transactions::{Mode, begin, lock, snapshot};
+
+/// The transaction of the latest `begin`.
+static OPEN: Mutex<Option<Transaction>> = Mutex::const_new(None);
 
 pub async fn serve<Client, Call>(client: Client, call: fn(Client, Vec<String>) -> Call) -> Result
 where
@@ -37,12 +41,16 @@ fn found_at(key: &str, value: Option<Vec<u8>>) -> String {
     found([KvPair::new(key.to_owned(), value.unwrap_or_default())])
 }
 
+fn range(words: &[String]) -> BoundRange {
+    (words[1].clone(), words.get(2).cloned()).into()
+}
+
 pub async fn raw(client: RawClient, words: Vec<String>) -> Result<String> {
     let word = |index: usize| words[index].clone();
     match words[0].as_str() {
         "get" => return Ok(found_at(&words[1], client.get(word(1)).await?)),
         "batch-get" => return Ok(found(client.batch_get(words[1..].to_vec()).await?)),
-        "scan" => return Ok(found(client.scan(word(1)..word(2), 1000).await?)),
+        "scan" => return Ok(found(client.scan(range(&words), 1000).await?)),
         "put" => client.put(word(2), word(1)).await?,
         "delete" => client.delete(word(1)).await?,
         "batch-put" => {
@@ -61,16 +69,54 @@ pub async fn raw(client: RawClient, words: Vec<String>) -> Result<String> {
 }
 
 pub async fn transactional(client: TransactionClient, words: Vec<String>) -> Result<String> {
-    if words[0] == "append" {
-        return append(&client, &words[1], &words[2], &words[3..]).await;
+    match words[0].as_str() {
+        "append" => return append(&client, &words[1], &words[2], &words[3..]).await,
+        "begin" => {
+            let txn = begin(&client, mode_of(&words[1])).await?;
+            let start = txn.start_timestamp().version();
+            *OPEN.lock().await = Some(txn);
+            return Ok(format!("ok start={start}"));
+        }
+        "then" => return step(&words[1..]).await,
+        "cleanup-locks" => {
+            let now = client.current_timestamp().await?;
+            let options = Default::default();
+            client.cleanup_locks(range(&words), &now, options).await?;
+            return Ok("ok".into());
+        }
+        _ => {}
     }
     let word = |index: usize| words[index].clone();
     let mut reader = snapshot(&client, client.current_timestamp().await?);
     Ok(match words[0].as_str() {
         "get" => found_at(&words[1], reader.get(word(1)).await?),
         "batch-get" => found(reader.batch_get(words[1..].to_vec()).await?),
-        _ => found(reader.scan(word(1)..word(2), 1000).await?),
+        "scan-reverse" => found(reader.scan_reverse(range(&words), 1000).await?),
+        _ => found(reader.scan(range(&words), 1000).await?),
     })
+}
+
+async fn step(words: &[String]) -> Result<String> {
+    let word = |index: usize| words[index].clone();
+    let mut open = OPEN.lock().await;
+    let txn = open.as_mut().ok_or("no transaction has begun")?;
+    match words[0].as_str() {
+        "get" => return Ok(found_at(&words[1], txn.get(word(1)).await?)),
+        "put" => txn.put(word(2), word(1)).await?,
+        "insert" => txn.insert(word(2), word(1)).await?,
+        "delete" => txn.delete(word(1)).await?,
+        "rollback" => txn.rollback().await?,
+        _ => _ = txn.commit().await?,
+    }
+    Ok("ok".into())
+}
+
+fn mode_of(how: &str) -> Mode {
+    Mode {
+        pessimistic: how.contains("pessimistic"),
+        async_commit: how.contains("async"),
+        one_phase: how.contains("one-phase"),
+    }
 }
 
 async fn append(
@@ -79,11 +125,7 @@ async fn append(
     suffix: &str,
     keys: &[String],
 ) -> Result<String> {
-    let mode = Mode {
-        pessimistic: how.contains("pessimistic"),
-        async_commit: how.contains("async"),
-        one_phase: how.contains("one-phase"),
-    };
+    let mode = mode_of(how);
     let mut txn = begin(client, mode).await?;
     if how == "blind" {
         for key in keys {

@@ -105,7 +105,12 @@ final class Calls {
           return switch (verb) {
             case "get" -> found(Map.of(args.get(0), reader.get(args.get(0), now)));
             case "batch-get" -> found(Data.map(reader.batchGet(backOff(), new ArrayList<>(args), now)));
-            case "scan" -> found(Data.map(reader.scan(args.get(0), args.get(1), now)));
+            case "scan" ->
+                found(
+                    Data.map(
+                        args.size() == 1
+                            ? reader.scan(args.get(0), now)
+                            : reader.scan(args.get(0), args.get(1), now)));
             default -> append(session, reader, now, args.get(1), args.subList(2, args.size()));
           };
         });
