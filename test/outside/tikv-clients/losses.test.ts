@@ -263,10 +263,10 @@ for (const name of SYSTEMS) {
     const REPORTED = /^error .*; ok \w+=$/;
     await withLateStore(name, async (stage, store) => {
       /** Each client writes while the store is down. A new one reads once it is up. */
-      const play = async (trait: keyof Traits, losing: Story["languages"]): Promise<void> => {
+      const play = async (trait: keyof Traits, losing: RegExp): Promise<void> => {
         const writes = clients.flatMap((client) =>
           (["transactional", "raw"] as const).map(async (kind) => {
-            const key = `${trait}_${client.language}_${kind}`;
+            const key = `${trait[0]}_${client.language}_${kind}`;
             const say = await stage.connect(client, kind);
             const written = await say(`${kind === "raw" ? "batch-put" : "append blind"} 1 ${key}`);
             return { client, kind, key, written };
@@ -276,17 +276,17 @@ for (const name of SYSTEMS) {
         await store.start();
         await stage.awaitLeader();
         for (const { client, kind, key, written } of made) {
-          const isLost = name === "TiKV" && losing.includes(client.language);
           const title = `${trait}, ${client.language}, ${kind}, ${name}`;
+          const isLost = name === "TiKV" && losing.test(title);
           await judge(title, isLost ? LOST : REPORTED, async () => {
             const say = await stage.connect(client, kind);
             return `${written}; ${await patiently(say, `get ${key}`)}`;
           });
         }
       };
-      await play("skipsKeysWithoutRoute", ["Rust", "Python"]);
+      await play("skipsKeysWithoutRoute", /Rust|Python, transactional/);
       await store.kill();
-      await play("keepsUnconnectedRoute", ["Python"]);
+      await play("keepsUnconnectedRoute", /Python, transactional/);
     });
   });
 }
