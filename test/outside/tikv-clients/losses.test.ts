@@ -34,6 +34,19 @@ interface Story extends Outcomes {
 
 const TRANSACTIONAL: readonly Story[] = [
   {
+    // It leads, because its first scan needs a cluster with one region.
+    trait: "scansDownFromEmptyKey",
+    languages: ["Rust"],
+    async play(say, stage, k) {
+      await must(say, `append blind 1 ${k}a ${k}z`);
+      const first = await say(`scan-reverse ${k}`);
+      await stage.split(`${k}m`);
+      return `${first}; ${await say(`scan-reverse ${k}`)}`;
+    },
+    TiKV: /^ok; error .*key_not_in_region: Some/,
+    Rutile: /^ok z=1 a=1; ok z=1 a=1$/,
+  },
+  {
     trait: "locksAtNewTimestamp",
     languages: ["Rust", "Python"],
     async play(say, stage, k) {
@@ -139,17 +152,6 @@ const TRANSACTIONAL: readonly Story[] = [
     Rutile: /^ok z=; ok z=; z=$/,
   },
   {
-    trait: "scansDownFromEmptyKey",
-    languages: ["Rust"],
-    async play(say, stage, k) {
-      await stage.split(`${k}m`);
-      await must(say, `append blind 1 ${k}a ${k}z`);
-      return say(`scan-reverse ${k}`);
-    },
-    TiKV: /^ok a=1$/,
-    Rutile: /^ok z=1 a=1$/,
-  },
-  {
     trait: "dropsLastRegion",
     languages: ["Java"],
     async play(say, stage, k) {
@@ -162,13 +164,17 @@ const TRANSACTIONAL: readonly Story[] = [
   },
 ];
 
-async function scanTwoRegions(say: Say, stage: Stage, k: string): Promise<string> {
-  await stage.split(`${k}m`);
-  await must(say, `batch-put 1 ${k}a ${k}z`);
-  return say(`scan ${k}`);
-}
+const scanTwoRegions =
+  (verb: string): Story["play"] =>
+  async (say, stage, k) => {
+    await stage.split(`${k}m`);
+    await must(say, `batch-put 1 ${k}a ${k}z`);
+    return say(`${verb} ${k}`);
+  };
 
-/** Rutile splits an empty region off for some scans, so those that need the last region lead. */
+/**
+ * Rutile splits an empty region off for some scans, so the one that needs the last region leads.
+ */
 const RAW: readonly Story[] = [
   {
     trait: "misreadsOpenEnds",
@@ -181,9 +187,16 @@ const RAW: readonly Story[] = [
     Rutile: /^ok b=1$/,
   },
   {
+    trait: "misreadsOpenEnds",
+    languages: ["Rust"],
+    play: scanTwoRegions("scan-reverse"),
+    TiKV: /^ok$/,
+    Rutile: /^ok z=1 a=1$/,
+  },
+  {
     trait: "stopsAtFirstRegion",
     languages: ["Rust"],
-    play: scanTwoRegions,
+    play: scanTwoRegions("scan"),
     TiKV: /^ok a=1$/,
     Rutile: /^ok a=1 z=1$/,
   },
@@ -191,7 +204,7 @@ const RAW: readonly Story[] = [
     // No defect: this trait spares Python the protection against the one above.
     trait: "continuesOpenScans",
     languages: ["Python"],
-    play: scanTwoRegions,
+    play: scanTwoRegions("scan"),
     TiKV: /^ok a=1 z=1$/,
     Rutile: /^ok a=1 z=1$/,
   },

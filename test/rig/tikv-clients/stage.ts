@@ -138,6 +138,7 @@ export function withLateStore(
     try {
       await pd.start();
       using stage = new Stage(member.address);
+      await waitFor("PD leads", START_WITHIN_MS, async () => (await stage.now()) > 0n);
       await body(stage, store);
     } finally {
       await Promise.all([pd.kill(), store.kill()]);

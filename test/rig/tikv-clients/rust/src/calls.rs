@@ -51,6 +51,7 @@ pub async fn raw(client: RawClient, words: Vec<String>) -> Result<String> {
         "get" => return Ok(found_at(&words[1], client.get(word(1)).await?)),
         "batch-get" => return Ok(found(client.batch_get(words[1..].to_vec()).await?)),
         "scan" => return Ok(found(client.scan(range(&words), 1000).await?)),
+        "scan-reverse" => return Ok(found(client.scan_reverse(range(&words), 1000).await?)),
         "put" => client.put(word(2), word(1)).await?,
         "delete" => client.delete(word(1)).await?,
         "batch-put" => {
