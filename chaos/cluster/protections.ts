@@ -4,32 +4,33 @@ import { createInterface } from "node:readline";
 import type { Traits } from "../../engine/protocol/clients.ts";
 import { PROTECTED } from "../../engine/protocol/protections.ts";
 
-export type Protection = keyof Traits;
+/** The excluded trait is no defect, and no node logs it. */
+export type Protection = Exclude<keyof Traits, "continuesOpenScans">;
 
-/** What would have happened on TiKV. */
+/** What happens on TiKV, as `test/outside/tikv-clients/losses.test.ts` shows. */
 const DEFECTS: Readonly<Record<Protection, string>> = {
   skipsKeysWithoutRoute:
-    "Rust, Python: a lookup failed, after which a commit or raw batch skips keys and reports success",
+    "Rust, Python: a lookup failed, after which a commit, or Rust's raw batch, skips keys and reports success",
   keepsUnconnectedRoute:
-    "Rust, Python: a route led to a store that was down. The client keeps it, and Python's commits then skip keys",
+    "Rust, Python: a route led to a store that was down. Python's commit then skips keys and reports success, and Rust 0.4.0 reports an error",
   locksAtNewTimestamp:
-    "Rust, Python: a key was locked at a later time than it was read, which loses an update",
+    "Rust, Python: a key was locked at a later time than it was read, which can lose an update",
   takesExpiryForRollback:
-    "Rust: it met an expired pessimistic lock, and would roll back a part of a commit",
+    "Rust: it met an expired pessimistic lock, and could roll back a part of a commit",
   commitsMissingSecondaries:
-    "Rust: cleanup_locks would commit an asynchronous commit that lacks a key",
+    "Rust: cleanup_locks met an asynchronous commit, and would commit it even if it lacked a key",
   commitsCheckedKeys:
     "Rust: an asynchronous commit that inserts and deletes a key would be rolled back after its success",
-  cleansUpUnchecked: "Python: a reader would roll back a part of a committed transaction",
-  rollsBackUnchecked: "Rust, Python: a rollback after a failed commit would undo a part of it",
-  stallsAtMissingPrimary: "Rust: it would never resolve a lock whose primary key was not written",
-  scansDownFromEmptyKey: "Rust: a reverse scan without an upper end would omit the last region",
+  cleansUpUnchecked: "Python: a reader could roll back a part of a committed transaction",
+  rollsBackUnchecked: "Rust: a rollback after a commit of unknown outcome could undo a part of it",
+  stallsAtMissingPrimary: "Rust: each read would fail at a lock whose primary key was not written",
+  scansDownFromEmptyKey:
+    "Rust: a reverse scan without an upper end would find no keys, or fail if there are several regions",
   dropsLastRegion: "Java: a scan of a snapshot without an end would omit the last region",
   stopsAtFirstRegion: "Rust: a raw scan without an end would stop after one region",
-  continuesOpenScans: "Python: a raw scan without an end would fail at a border",
   ignoresScanErrors:
     "Python: a raw scan would get a region error, which it takes for an empty region",
-  misreadsOpenEnds: "Rust: a raw scan would leave its range, repeat keys or omit regions",
+  misreadsOpenEnds: "Rust: a raw scan would leave its range, repeat keys or omit keys",
 };
 
 const PROTECTIONS = Object.keys(DEFECTS) as readonly Protection[];
