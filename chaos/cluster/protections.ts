@@ -22,7 +22,8 @@ const DEFECTS: Readonly<Record<Protection, string>> = {
   commitsCheckedKeys:
     "Rust: an asynchronous commit that inserts and deletes a key would be rolled back after its success",
   cleansUpUnchecked: "Python: a reader could roll back a part of a committed transaction",
-  rollsBackUnchecked: "Rust: a rollback after a commit of unknown outcome could undo a part of it",
+  rollsBackUnchecked:
+    "Rust, Python: a rollback after a commit of unknown outcome could undo a part of it",
   stallsAtMissingPrimary: "Rust: each read would fail at a lock whose primary key was not written",
   scansDownFromEmptyKey:
     "Rust: a reverse scan without an upper end would find no keys, or fail if there are several regions",

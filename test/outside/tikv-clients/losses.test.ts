@@ -125,10 +125,10 @@ const TRANSACTIONAL: readonly Story[] = [
   {
     // The test commits the client's primary key, as if the reply to that commit had been lost.
     trait: "rollsBackUnchecked",
-    languages: ["Rust"],
+    languages: ["Rust", "Python"],
     async play(say, stage, k) {
       await stage.split(`${k}m`);
-      const at = (await say("begin optimistic")).replace("ok start=", "");
+      const at = await begin(say, stage);
       for (const key of [`${k}a`, `${k}z`]) {
         await must(say, `then put 1 ${key}`);
         assert.ok(await stage.send(key, `prewrite @${at} primary=${k}a ttl=20000 put:${key}=1`));
@@ -226,6 +226,19 @@ const EXPIRY_MS = 500;
 
 async function must(say: Say, ...lines: string[]): Promise<void> {
   for (const line of lines) assert.match(await say(line), /^ok/);
+}
+
+/**
+ * Returns the start timestamp, which Python does not show: it is the only one between two others.
+ */
+async function begin(say: Say, stage: Stage): Promise<bigint> {
+  let before = 0n;
+  await eventually("a start timestamp is known", async () => {
+    before = await stage.now();
+    await must(say, "begin optimistic");
+    return (await stage.now()) === before + 2n;
+  });
+  return before + 1n;
 }
 
 let found: Promise<readonly RealClient[]> | undefined;

@@ -8,12 +8,12 @@
  *     NUMBER append MODE SUFFIX KEY...    one transaction that appends to the value of each key
  *
  * In the mode `blind`, which Rust and Python have, `append` sets the keys without reading them.
- * Their scans, and Java's scan of a snapshot, may lack END. They also make a transaction in steps:
+ * Their scans, and Java's scan of a snapshot, may lack END. Rust and Python also have these calls,
+ * of which `then` continues the transaction of the latest `begin`:
  *
- *     NUMBER begin MODE                   Rust answers `start=TIMESTAMP`
- *     NUMBER then get KEY | then put VALUE KEY | then commit
- *     NUMBER then insert VALUE KEY | then delete KEY | then rollback      only in Rust
- *     NUMBER scan-reverse START [END] | cleanup-locks START END           only in Rust
+ *     NUMBER begin MODE | then get KEY | then put VALUE KEY | then commit | then rollback
+ *     NUMBER then insert VALUE KEY | then delete KEY              only in Rust
+ *     NUMBER scan-reverse START [END] | cleanup-locks START END   only in Rust
  *
  * It answers `NUMBER ok KEY=VALUE...` with what it has read, `NUMBER failed ERROR` if a transaction
  * certainly has no effect, and `NUMBER unknown ERROR` after any other error. A swap that is refused

@@ -37,7 +37,10 @@ async def raw(client, verb, *args):
 async def step(txn, verb, *args):
     if verb == b"get":
         return await read(txn, verb, args)
-    await (txn.put(args[1], args[0]) if verb == b"put" else txn.commit())
+    if verb == b"put":
+        await txn.put(args[1], args[0])
+    else:
+        await (txn.rollback() if verb == b"rollback" else txn.commit())
     return "ok"
 
 

@@ -1,6 +1,6 @@
 //! Makes the calls that standard input names. `chaos/program.ts` describes the lines.
 
-use tikv_client::{BoundRange, KvPair, RawClient, TimestampExt, Transaction, TransactionClient};
+use tikv_client::{BoundRange, KvPair, RawClient, Transaction, TransactionClient};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 use tokio::sync::Mutex;
 
@@ -74,9 +74,8 @@ pub async fn transactional(client: TransactionClient, words: Vec<String>) -> Res
         "append" => return append(&client, &words[1], &words[2], &words[3..]).await,
         "begin" => {
             let txn = begin(&client, mode_of(&words[1])).await?;
-            let start = txn.start_timestamp().version();
             *OPEN.lock().await = Some(txn);
-            return Ok(format!("ok start={start}"));
+            return Ok("ok".into());
         }
         "then" => return step(&words[1..]).await,
         "cleanup-locks" => {
