@@ -123,16 +123,20 @@ const TRANSACTIONAL: readonly Story[] = [
     Rutile: /^ok a=1; a=1 z=1$/,
   },
   {
-    // The test commits the client's primary key, as if the reply to that commit had been lost.
+    // Another's lock fails the client's commit. The test continues it up to the primary key's
+    // commit, which leaves the client and the keys as if the reply to that had been lost.
     trait: "rollsBackUnchecked",
     languages: ["Rust", "Python"],
     async play(say, stage, k) {
       await stage.split(`${k}m`);
-      const at = await begin(say, stage);
-      for (const key of [`${k}a`, `${k}z`]) {
-        await must(say, `then put 1 ${key}`);
-        assert.ok(await stage.send(key, `prewrite @${at} primary=${k}a ttl=20000 put:${key}=1`));
-      }
+      const other = `@${await stage.now()} ${k}z`;
+      assert.ok(await stage.send(`${k}z`, `lock ${other} ttl=600000`));
+      await must(say, "begin optimistic", `then put 1 ${k}a`, `then put 1 ${k}z`);
+      assert.match(await say("then commit"), /^error/);
+      assert.ok(await stage.send(`${k}z`, `unlock ${other}`));
+      const locks = await stage.ask(`${k}a`, `locks ${k}a..${k}b @${await stage.now()}`);
+      const at = /lockVersion=([\w+]+)/.exec(locks)![1]!;
+      assert.ok(await stage.send(`${k}z`, `prewrite @${at} primary=${k}a ttl=20000 put:${k}z=1`));
       assert.ok(await stage.send(`${k}a`, `commit @${at}..${await stage.now()} ${k}a`));
       return `${await say("then rollback")}; ${await stage.read(`${k}a`, `${k}z`)}`;
     },
@@ -226,19 +230,6 @@ const EXPIRY_MS = 500;
 
 async function must(say: Say, ...lines: string[]): Promise<void> {
   for (const line of lines) assert.match(await say(line), /^ok/);
-}
-
-/**
- * Returns the start timestamp, which Python does not show: it is the only one between two others.
- */
-async function begin(say: Say, stage: Stage): Promise<bigint> {
-  let before = 0n;
-  await eventually("a start timestamp is known", async () => {
-    before = await stage.now();
-    await must(say, "begin optimistic");
-    return (await stage.now()) === before + 2n;
-  });
-  return before + 1n;
 }
 
 let found: Promise<readonly RealClient[]> | undefined;

@@ -68,11 +68,13 @@ export class Stage {
     await eventually("the first region has a leader", isLed, START_WITHIN_MS);
   }
 
-  /**
-   * Sends a write in the notation of `mvcc/words.ts` to the region of `key`, in the place of a
-   * transaction's owner. Returns whether the store has accepted it.
-   */
+  /** Makes a write in the place of a transaction's owner. Returns whether the store accepts it. */
   async send(key: string, line: string): Promise<boolean> {
+    return !/\berrors?=/.test(await this.ask(key, line));
+  }
+
+  /** Sends a request to the region of `key`. It and the reply have the form of `mvcc/words.ts`. */
+  async ask(key: string, line: string): Promise<string> {
     const { method, request } = callOf(parseLine(line));
     const regionKey = encodeKey(Key(key));
     let reply = "";
@@ -87,7 +89,7 @@ export class Stage {
       reply = tell(sent.response);
       return sent.response.regionError === undefined;
     });
-    return !/\berrors?=/.test(reply);
+    return reply;
   }
 
   async #contextOf(regionKey: Key): Promise<Context> {
