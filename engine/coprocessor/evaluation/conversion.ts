@@ -61,7 +61,7 @@ export function bytesToReal(context: EvalContext, bytes: Bytes): number {
   const s = trimWhiteSpace(bytes);
   const head = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?/i.exec(s)?.[0] ?? "";
   const rest = s.slice(head.length);
-  const tolerated = head !== "" && (rest[0] === "\0" || (/^e$/i.test(rest) && !/e/i.test(head)));
+  const tolerated = head !== "" && rest[0] === "\0";
   if (rest !== "" && !tolerated) wrongValue(context, "DOUBLE", s);
   const value = Number(head);
   if (Number.isFinite(value)) return value;

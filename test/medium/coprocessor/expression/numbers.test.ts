@@ -74,6 +74,7 @@ test("casts follow TiDB at the ends of each range", () => {
     evaluate(call("CastStringAsReal", REAL, "1e999")),
     "1.7976931348623157e+308 warning 1292",
   );
+  assert.is(evaluate(call("CastStringAsReal", REAL, "1e")), "1 warning 1292");
   assert.is(evaluate(call("CastStringAsDecimal", DECIMAL, "1e-99999999999")), "0 warning 1292");
   assert.is(evaluate(call("CastRealAsString", TEXT, 1.5e-7)), "0.00000015");
   assert.is(evaluate(call("CastRealAsInt", INT, 1e30)), "9223372036854775807 warning 1690");
