@@ -107,6 +107,11 @@ test("each simulated folder is watched in a turn of its own, and a real node is 
     const result = await withoutAmbience(() => new Promise<string>(inFile(file)));
     assert.is(result, "read", file);
   }
+  const core = runInThisContext("(send, tell) => send(tell)", {
+    filename: "/dist/client/core/a.js",
+  });
+  const send = inFile("client/node/tso-stream");
+  assert.is(await withoutAmbience(() => new Promise((tell) => later(core, send, tell))), "read");
 });
 
 test.run();

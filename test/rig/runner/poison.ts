@@ -31,7 +31,7 @@ const WATCHED =
  * A real node or client, which another test file keeps running, has the engine on its stack too.
  */
 const REAL =
-  /\/dist\/(?:runtime\/(?:driver\.|timers\.|network\/)|server\/(?:node|peers)\/|client\/node\/(?:transport|clock)\.)/;
+  /\/dist\/(?:runtime\/(?:driver\.|timers\.|network\/)|server\/(?:node|peers)\/|client\/node\/)/;
 
 /**
  * Throws where watched code is on the stack. An asynchronous body leaves turns of the event loop to
