@@ -253,7 +253,7 @@ function scanned(store: Store, version: bigint): readonly Key[] {
 
 test("a scan finds ingested keys in a range that it has found empty", () => {
   const store = new Store(1, {});
-  assert.is(store.write(numberedKeys(100), 10n, "half_closed", { op: 1 }) + store.ingest(), "");
+  assert.is(store.write(numberedKeys(400), 10n, "half_closed", { op: 1 }) + store.ingest(), "");
   assert.equal(scanned(store, 99n), []);
   assert.is(store.nodes[0]!.state!.emptyRanges.ranges.length, 1);
   assert.is(store.write(["k0050"], 20n) + store.ingest(), "");
