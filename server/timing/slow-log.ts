@@ -1,6 +1,6 @@
 /** Logs the requests that take longer than `slow-log-threshold`, with where their time went. */
 import { escaped, type Key, keyFromBytes } from "../../engine/base/bytes.ts";
-import { likelyTupleText } from "../../engine/base/tuple-text.ts";
+import { readableKey } from "../../engine/base/tuple-text.ts";
 import type { Fields, Logger } from "../../runtime/log.ts";
 import { STAGES, type Trace } from "./trace.ts";
 
@@ -105,5 +105,5 @@ function firstKeyOf(subject: Subject): Key | Uint8Array | undefined {
 function keyText(given: Key | Uint8Array): string {
   const head = given.slice(0, MAX_KEY_BYTES);
   const key = typeof head === "string" ? (head as Key) : keyFromBytes(head);
-  return given.length > MAX_KEY_BYTES ? `${escaped(key)}…` : (likelyTupleText(key) ?? escaped(key));
+  return given.length > MAX_KEY_BYTES ? `${escaped(key)}…` : (readableKey(key) ?? escaped(key));
 }
