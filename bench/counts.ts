@@ -8,7 +8,7 @@ import {
   serverLoads,
 } from "./counts/loads.ts";
 import { allocatedBytes, count, replay } from "./counts/replay.ts";
-import { ioHeader, ioRows } from "./io-counts.ts";
+import { ioHeader, ioRows } from "./counts/io-counts.ts";
 import { printTable } from "./measure.ts";
 import { type Declare, listOption, regionsOption } from "./options.ts";
 

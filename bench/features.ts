@@ -2,21 +2,21 @@
  * Every feature through every interface, beside its peer and the last release. For each mode, shape
  * of rows and group of steps, the three systems get new databases, and take turns at each step.
  */
-import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename, resolve } from "node:path";
+import { basename } from "node:path";
 import type { Command } from "commander";
 import { whole } from "../cli/common/numbers.ts";
-import { etcdVersion } from "./cluster/etcd.ts";
+import { etcdVersion } from "./features/etcd-servers.ts";
 import { type Group, GROUPS, planOf } from "./features/groups.ts";
 import { type ShapeName, SHAPES } from "./features/orders.ts";
-import { Results, type Role, rounded } from "./features/report.ts";
+import { Results, type Role } from "./features/report.ts";
 import { peerSystem, rutileSystem, type System } from "./features/servers.ts";
 import { type Sample, type Side, startSide } from "./features/side.ts";
 import { CLUSTERS, type Mode, MODES } from "./features/step.ts";
-import { type Declare, listOption } from "./options.ts";
-import { LAST_RELEASE, packagedCheckout, ROOT } from "./released.ts";
-import { findPostgres, HOW_TO_INSTALL } from "./txn/postgres.ts";
+import { progress, rounded } from "./measure.ts";
+import { againstOption, checkoutOf, type Declare, listOption } from "./options.ts";
+import { ROOT } from "./released.ts";
+import { hasPostgres } from "./features/postgres-server.ts";
 
 interface Options {
   readonly modes: readonly Mode[];
@@ -27,6 +27,7 @@ interface Options {
   readonly ms: number;
   readonly seed: number;
   readonly against: string | false;
+  readonly postgres: string;
   readonly etcd: string;
   readonly directory: string;
 }
@@ -51,8 +52,9 @@ export const declare: Declare = (program) =>
     .option("--rounds <n>", "runs of all steps, of which the median counts", whole(1), 3)
     .option("--ms <n>", "length of a repeated step, and of its warm-up", whole(1), 1000)
     .option("--seed <n>", "of the rows and the calls", whole(0), 1)
-    .option("--against <build>", "a release, a commit or a built checkout", LAST_RELEASE)
+    .addOption(againstOption())
     .option("--no-against", "measure no other build")
+    .option("--postgres <dir>", "the folder of PostgreSQL's programs", "/usr/bin")
     .option("--etcd <path>", "etcd's binary", "etcd")
     .option("--directory <dir>", "where the databases are while it runs", tmpdir())
     .action(run);
@@ -60,11 +62,14 @@ export const declare: Declare = (program) =>
 async function run(options: Options, command: Command): Promise<void> {
   const comparisons = comparisonsOf(options);
   if (comparisons.length === 0) command.error("error: these modes have none of these steps");
-  const programs = { postgres: findPostgres() ?? "", etcd: options.etcd };
+  const programs = { postgres: options.postgres, etcd: options.etcd };
   const needsPostgres = comparisons.some(
     ({ group, mode }) => group === "table" && CLUSTERS.includes(mode),
   );
-  if (needsPostgres && programs.postgres === "") command.error(`error: ${HOW_TO_INSTALL}`);
+  if (needsPostgres && !hasPostgres(programs.postgres))
+    command.error(
+      "error: a cluster's peer is PostgreSQL: name the folder of initdb with --postgres",
+    );
   if (comparisons.some(({ group }) => group === "keys") && !(await etcdVersion(programs.etcd)))
     command.error("error: raw calls and watches need etcd: name its binary with --etcd");
   const checkout = options.against && checkoutOf(options.against, command);
@@ -99,10 +104,6 @@ const comparisonsOf = ({ modes, shapes, steps }: Options): Comparison[] =>
         ),
     )
     .filter((comparison) => comparison.steps.length > 0);
-
-const checkoutOf = (name: string, command: Command): string =>
-  (existsSync(resolve(name, "package.json")) ? resolve(name) : packagedCheckout(name)) ??
-  command.error(`error: "${name}" is no release, commit or built checkout`);
 
 async function compare(
   { group, mode, shape: shapeName, steps }: Comparison,
@@ -146,7 +147,3 @@ async function compare(
 
 const describe = (sample: Sample): string =>
   "p99Ms" in sample ? `p99 ${rounded(sample.p99Ms)} ms` : `${rounded(sample.cpuUs)} µs`;
-
-/** Standard output has only the tables. */
-const progress = (text: string): void =>
-  console.error(`${process.uptime().toFixed(0).padStart(4)} s  ${text}`);

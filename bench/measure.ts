@@ -12,3 +12,21 @@ export function median(values: readonly number[]): number {
 export function printTable(header: readonly string[], rows: readonly (readonly string[])[]): void {
   console.log(tableLines(header, rows, { isRight: (i) => i > 0 }).join("\n"));
 }
+
+/** Two significant digits. A missing figure leaves its cell empty. */
+export const rounded = (value: number): string =>
+  Number.isNaN(value) ? "" : value.toLocaleString("en-US", { maximumSignificantDigits: 2 });
+
+/** The first `textColumns` are aligned left. */
+export function markdownTable(
+  headings: readonly string[],
+  textColumns: number,
+  rows: readonly string[][],
+): string {
+  const rule = headings.map((_, i) => (i < textColumns ? "---" : "---:"));
+  return [headings, rule, ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+}
+
+/** Standard output has only the tables. */
+export const progress = (text: string): void =>
+  console.error(`${process.uptime().toFixed(0).padStart(4)} s  ${text}`);

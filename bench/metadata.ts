@@ -3,21 +3,20 @@
  */
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Command } from "commander";
 import { whole } from "../cli/common/numbers.ts";
 import { STORES } from "./metadata/layout.ts";
 import { createMembers, mainThreadMs, usageOf } from "./metadata/members.ts";
 import { firstReports, type Measure, PHASES } from "./metadata/phases.ts";
 import { Site } from "./metadata/site.ts";
-import { againstOption, buildsOf, type Declare, listOption } from "./options.ts";
-import { scratchDirectory } from "./txn/scratch.ts";
+import { type Declare, listOption } from "./options.ts";
+import { CURRENT_CLI } from "./released.ts";
+import { scratchDirectory } from "./scratch.ts";
 
 interface Options {
   readonly regions: number;
   readonly phases: readonly string[];
   readonly delays: readonly number[];
   readonly election: number | undefined;
-  readonly against: string | undefined;
 }
 
 const COLUMNS = [
@@ -43,19 +42,14 @@ export const declare: Declare = (program) =>
       [2, 30],
     )
     .option("--election <seconds>", "a longer election-interval, for a busy machine", whole(1, 60))
-    .addOption(againstOption())
-    .action(async (options: Options, command: Command) => {
-      for (const [name, cli] of buildsOf(options.against, command)) {
-        printRow(`${name}, ${options.regions} regions`, COLUMNS, "");
-        await run(cli, options);
-      }
-    });
+    .action(run);
 
-async function run(cli: string, { regions, phases, delays, election }: Options): Promise<void> {
+async function run({ regions, phases, delays, election }: Options): Promise<void> {
+  printRow(`${regions} regions`, COLUMNS, "");
   const scratch = scratchDirectory(tmpdir(), "rutile-metadata-");
   const timing = election === undefined ? "" : `election-interval = "${election}s"\n`;
   const members = await createMembers(scratch.path, `${timing}[gc]\nenable = false\n`);
-  const site = new Site(members, cli, regions);
+  const site = new Site(members, CURRENT_CLI, regions);
   const measure: Measure = (name, work) => measureRow(site, name, work);
   try {
     await site.start();

@@ -1,9 +1,11 @@
 /**
  * How benchmarks read what stands behind their flags, besides what `cli/common/numbers.ts` reads.
  */
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
 import { type Command, Option } from "commander";
 import { refuse, whole } from "../cli/common/numbers.ts";
-import { builtCli, CURRENT_CLI } from "./released.ts";
+import { LAST_RELEASE, packagedCheckout } from "./released.ts";
 
 /** What a file of this folder exports to be a benchmark: adds its command. */
 export type Declare = (program: Command) => Command;
@@ -27,13 +29,9 @@ export const listOption = (flag: string, known: readonly string[]): Option =>
     .default(known, "all");
 
 export const againstOption = (): Option =>
-  new Option("--against <commit>", "also measures this commit or release, which is built once");
+  new Option("--against <build>", "a release, a commit or a built checkout").default(LAST_RELEASE);
 
-/** The names and the `cli.js` of this build, and of the commit that `--against` names. */
-export function buildsOf(against: string | undefined, command: Command): Map<string, string> {
-  const builds = new Map([["this build", CURRENT_CLI]]);
-  if (against === undefined) return builds;
-  const cli = builtCli(against);
-  if (cli === undefined) command.error(`error: this repository has no commit "${against}"`);
-  return builds.set(against, cli);
-}
+/** The built checkout that `--against` names. A release or a commit is built once. */
+export const checkoutOf = (name: string, command: Command): string =>
+  (existsSync(resolve(name, "package.json")) ? resolve(name) : packagedCheckout(name)) ??
+  command.error(`error: "${name}" is no release, commit or built checkout`);

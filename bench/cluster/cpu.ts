@@ -1,6 +1,5 @@
 /** Processor time of other processes, as Linux tells. */
 import { readdirSync, readFileSync } from "node:fs";
-import { setTimeout as sleep } from "node:timers/promises";
 
 /** `/proc/PID/stat` counts in USER_HZ, which is 100 on every architecture that Node runs on. */
 const TICKS_PER_SECOND = 100;
@@ -34,41 +33,8 @@ export function threadSeconds(pid: number): number {
   return readdirSync(`/proc/${pid}/task`).reduce((sum, one) => sum + nanosecondsOf(one), 0) / 1e9;
 }
 
-const QUIET_SHARE = 0.1;
-const QUIET_SECONDS = 3;
-
-/**
- * Waits until each process has taken less than a tenth of a processor for three seconds, but not
- * longer than `mostSeconds`. False where that was not enough.
- */
-export async function quiet(pids: readonly number[], mostSeconds: number): Promise<boolean> {
-  for (let waited = 0; waited < mostSeconds; waited += QUIET_SECONDS) {
-    const before = pids.map(cpuSeconds);
-    await sleep(QUIET_SECONDS * 1000);
-    if (pids.every((pid, i) => cpuSeconds(pid) - before[i]! < QUIET_SHARE * QUIET_SECONDS))
-      return true;
-  }
-  return false;
-}
-
 /** The processes that `pid` has started and that have not ended. */
 export function childrenOf(pid: number): readonly number[] {
   const text = readFileSync(`/proc/${pid}/task/${pid}/children`, "latin1").trim();
   return text === "" ? [] : text.split(" ").map(Number);
-}
-
-/**
- * As `cpuSeconds`, with all children: of those that have ended the parent keeps the account, so the
- * sum never loses any.
- */
-export function familyCpuSeconds(pid: number): number {
-  let seconds = cpuSeconds(pid);
-  for (const child of childrenOf(pid)) {
-    try {
-      seconds += cpuSeconds(child);
-    } catch {
-      // The child has ended meanwhile. Its time counts for its parent from the next reading on.
-    }
-  }
-  return seconds;
 }

@@ -2,13 +2,22 @@
  * One `pd-server` or `tikv-server` process, which a test or benchmark starts, stops and restarts.
  */
 import { existsSync, readFileSync, statSync } from "node:fs";
+import { dirname } from "node:path";
 import { CURRENT_CLI } from "../released.ts";
-import { answersOk, type ServerProcess, startProcess, waitFor } from "./processes.ts";
+import { answersOk, type Command, type ServerProcess, startProcess, waitFor } from "./processes.ts";
 
 const START_WITHIN_MS = 120_000;
 const STOP_WITHIN_MS = 60_000;
 
 type Flags = Readonly<Record<string, string>>;
+
+export interface TikvPrograms {
+  readonly store: string;
+  readonly pd: string;
+}
+
+/** The command's file in a build of Rutile, or TiKV's programs. */
+export type Program = string | TikvPrograms;
 
 const commandLine = (command: string, flags: Flags): string[] => [
   command,
@@ -81,9 +90,9 @@ export class Node {
     return this.#process?.pid;
   }
 
-  /** Starts the build whose `cli.js` is given, and waits until it serves. Throws if it exits. */
-  async start(cli: string = CURRENT_CLI): Promise<void> {
-    const watched = [{ process: this.#spawn(cli, false), log: this.log }];
+  /** Starts the program, and waits until it serves. Throws if it exits. */
+  async start(program: Program = CURRENT_CLI): Promise<void> {
+    const watched = [{ process: this.#spawn(program, false), log: this.log }];
     await waitFor(`${this.name} serves`, START_WITHIN_MS, () => answersOk(this.statusUrl), watched);
   }
 
@@ -121,18 +130,26 @@ export class Node {
     return (await this.api<{ feature_level?: number }>("members")).feature_level;
   }
 
-  #spawn(cli: string, hasChannel: boolean): ServerProcess {
+  #spawn(program: Program, hasChannel: boolean): ServerProcess {
     const { name, log } = this;
     this.#logStart = statSync(log, { throwIfNoEntry: false })?.size ?? 0;
     return (this.#process = startProcess({
       name,
-      file: process.execPath,
-      args: [cli, ...this.args],
+      ...this.#commandOf(program),
       env: this.#env,
       log,
       hasChannel,
       stopWithinMs: STOP_WITHIN_MS,
     }));
+  }
+
+  /** TiKV's programs take the flags of Rutile's commands, which follow the command's name. */
+  #commandOf(program: Program): Pick<Command, "file" | "args" | "cwd"> {
+    if (typeof program === "string")
+      return { file: process.execPath, args: [program, ...this.args] };
+    const [command, ...args] = this.args;
+    const file = command === "pd-server" ? program.pd : program.store;
+    return { file, args, cwd: dirname(this.log) };
   }
 
   async #end(how: "kill" | "stop"): Promise<void> {

@@ -3,8 +3,10 @@
  * kill and restart each. Data and logs lie below one directory, so a restart finds what it left.
  */
 import { mkdirSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { EMPTY_KEY } from "../../engine/base/bytes.ts";
+import type { Program } from "./node.ts";
 import { type Node, Nodes } from "./nodes.ts";
 import { waitFor } from "./processes.ts";
 import { regionOf } from "./region.ts";
@@ -22,7 +24,7 @@ export interface ClusterPlan {
   readonly pds: 1 | 3;
   readonly stores: number;
   /** Makes each of `stores` a node with `--stores`. */
-  readonly storesPerNode?: number;
+  readonly storesPerNode?: number | "auto";
   /** The first start of such a node is without `--stores`. */
   readonly startsAlone?: boolean;
   /** Further stores, which are not started. */
@@ -31,8 +33,8 @@ export interface ClusterPlan {
   readonly storeConfig?: string;
   /** The same for the members of the placement driver. */
   readonly pdConfig?: string;
-  /** Another build's `cli.js` for each node's first start, so that a restart upgrades it. */
-  readonly firstCli?: string;
+  /** Another program for each node's first start, so that a restart upgrades it. */
+  readonly firstCli?: Program;
   /** Raises or lowers what the nodes log; `error` unless told. */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -56,8 +58,9 @@ export async function startCluster(plan: ClusterPlan): Promise<Cluster> {
   const pds = await nodes.founders(numbered("pd", plan.pds), plan.pdConfig);
   const endpoints = pds.map(({ address }) => address).join(",");
   const stores: Node[] = [];
+  const mostStores = storesPerNode === "auto" ? availableParallelism() : storesPerNode;
   for (const name of numbered("store", plan.stores + (plan.spareStores ?? 0)))
-    stores.push(await nodes.store(name, pds, plan.storeConfig, storesPerNode));
+    stores.push(await nodes.store(name, pds, plan.storeConfig, mostStores));
   for (const { name } of nodes.all) mkdirSync(join(directory, name), { recursive: true });
   const addStoresFlag = (): void => {
     if (storesPerNode !== undefined)

@@ -1,5 +1,5 @@
 /** The results of `features`, as tables in Markdown. The worst ratio comes first. */
-import { median } from "../measure.ts";
+import { markdownTable, median, rounded } from "../measure.ts";
 import type { Cost, Sample } from "./side.ts";
 import { MODES } from "./step.ts";
 
@@ -29,10 +29,6 @@ const figureOf = (line: Line, role: Role, figure: Figure): number =>
 const ratioOf = (line: Line, role: Role, figure: Figure): number =>
   figureOf(line, "ours", figure) / figureOf(line, role, figure);
 
-/** Two significant digits. A missing figure leaves its cell empty. */
-export const rounded = (value: number): string =>
-  Number.isNaN(value) ? "" : value.toLocaleString("en-US", { maximumSignificantDigits: 2 });
-
 const worstFirst = (lines: readonly Line[], of: (line: Line) => number): Line[] =>
   lines.toSorted((a, b) => (of(b) || 0) - (of(a) || 0));
 
@@ -43,23 +39,13 @@ const subjectCells = ({ title, mode, shape, peer, samples }: Line): string[] => 
   samples.peer.length > 0 ? peer : "",
 ];
 
-/** The first `textColumns` are aligned left. */
-function markdown(
-  headings: readonly string[],
-  textColumns: number,
-  rows: readonly string[][],
-): string {
-  const rule = headings.map((_, i) => (i < textColumns ? "---" : "---:"));
-  return [headings, rule, ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
-}
-
 function tableOf(
   lines: readonly Line[],
   columns: Readonly<Record<string, (line: Line) => number>>,
 ): string {
   const figures = (line: Line): string[] => Object.values(columns).map((of) => rounded(of(line)));
   const rows = lines.map((line) => [...subjectCells(line), ...figures(line)]);
-  return markdown([...SUBJECTS, ...Object.keys(columns)], SUBJECTS.length, rows);
+  return markdownTable([...SUBJECTS, ...Object.keys(columns)], SUBJECTS.length, rows);
 }
 
 /** The CPU against the peer's, with a row for each step and a column for each mode. */
@@ -74,7 +60,7 @@ function summaryOf(all: readonly Line[]): string {
       .join(" / ");
   const titles = [...new Set(lines.map(({ title }) => title))];
   const rows = titles.map((title) => [title, ...modes.map((mode) => cellOf(title, mode))]);
-  return markdown(["CPU ÷ peer", ...modes], 1, rows);
+  return markdownTable(["CPU ÷ peer", ...modes], 1, rows);
 }
 
 export class Results {

@@ -1,8 +1,8 @@
 /** The databases of `features`: where an application finds them, and which servers they have. */
 import { mkdirSync } from "node:fs";
-import { startEtcd } from "../cluster/etcd.ts";
+import { startEtcd } from "./etcd-servers.ts";
 import { startCluster } from "../cluster/rutile.ts";
-import { startPostgres } from "../txn/postgres.ts";
+import { startPostgres } from "./postgres-server.ts";
 import type { Group } from "./groups.ts";
 import { CLUSTERS, type Mode } from "./step.ts";
 import { cliOf, POSTGRES_CONNECTIONS, type Target } from "./target.ts";

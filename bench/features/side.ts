@@ -4,12 +4,12 @@ import { once } from "node:events";
 import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { scratchDirectory } from "../txn/scratch.ts";
+import { scratchDirectory } from "../scratch.ts";
 import { type Group, GROUPS } from "./groups.ts";
 import type { Report, Setup, StepOrder } from "./process.ts";
 import type { System } from "./servers.ts";
 import type { Inputs } from "./step.ts";
-import { type Reading, readTimes, residentMib, secondsBetween } from "./usage.ts";
+import { type Reading, readTimes, residentMib, secondsBetween } from "../cluster/usage.ts";
 
 /** For one call or row. */
 export interface Cost {

@@ -2,7 +2,7 @@
 import * as assert from "uvu/assert";
 import { waitFor } from "../../bench/cluster/processes.ts";
 import type { Node } from "../../bench/cluster/rutile.ts";
-import { load } from "../../bench/sql/workloads.ts";
+import { load } from "../rig/tidb/table.ts";
 import { regionOf } from "../../bench/cluster/region.ts";
 import { type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { orderedInt } from "../../engine/coprocessor/codec/table-keys.ts";

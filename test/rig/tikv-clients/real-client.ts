@@ -5,7 +5,7 @@ import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { buildGo } from "../../../bench/go.ts";
-import { installPython } from "../../../bench/python.ts";
+import { installPython } from "./python.ts";
 
 const exec = promisify(execFile);
 const root = fileURLToPath(new URL("../../../../", import.meta.url));

@@ -1,6 +1,6 @@
 /** Where a story of a client's defect is played: one store and its PD, of TiKV or of Rutile. */
-import { withNodes, type Node } from "../../../bench/cluster/nodes.ts";
-import { answersOk, startProcess, waitFor } from "../../../bench/cluster/processes.ts";
+import { withNodes } from "../../../bench/cluster/nodes.ts";
+import { waitFor } from "../../../bench/cluster/processes.ts";
 import { regionOf } from "../../../bench/cluster/region.ts";
 import { splitAt } from "../../../bench/cluster/split.ts";
 import { connectTxn } from "../../../client/index.ts";
@@ -135,28 +135,10 @@ export function withLateStore(
     const isTikv = name === "TiKV";
     const member = await nodes.member("pd", "[replication]\nmax-replicas = 1");
     const node = await nodes.store("store", [member], isTikv ? TIKV_STORE : "");
-    const pd = isTikv ? switchOf(member, tikvPrograms().pd, nodes.directory) : member;
-    const store = isTikv ? switchOf(node, tikvPrograms().store, nodes.directory) : node;
-    try {
-      await pd.start();
-      using stage = new Stage(member.address);
-      await waitFor("PD leads", START_WITHIN_MS, async () => (await stage.now()) > 0n);
-      await body(stage, store);
-    } finally {
-      await Promise.all([pd.kill(), store.kill()]);
-    }
+    const program = isTikv ? tikvPrograms() : undefined;
+    await member.start(program);
+    using stage = new Stage(member.address);
+    await waitFor("PD leads", START_WITHIN_MS, async () => (await stage.now()) > 0n);
+    await body(stage, { start: () => node.start(program), kill: () => node.kill() });
   });
-}
-
-/** TiKV's programs take the flags of Rutile's commands, which follow the command's name. */
-function switchOf({ name, args, log, statusUrl }: Node, file: string, cwd: string): Switch {
-  let process: ReturnType<typeof startProcess> | undefined;
-  return {
-    start() {
-      process = startProcess({ name, file, args: args.slice(1), log, cwd });
-      const serves = () => answersOk(statusUrl);
-      return waitFor(`${name} serves`, START_WITHIN_MS, serves, [{ process, log }]);
-    },
-    kill: async () => process?.kill(),
-  };
 }

@@ -1,6 +1,6 @@
 /** Finds the real programs, or skips the test. */
+import type { TikvPrograms } from "../../../bench/cluster/node.ts";
 import { skip } from "../../harness.ts";
-import type { TikvPrograms } from "./systems.ts";
 
 export const programOf = (variable: string): string =>
   process.env[variable] || skip(`${variable} is not set`);

@@ -2,14 +2,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Node, Nodes } from "../../../bench/cluster/nodes.ts";
-import {
-  answersOk,
-  type ServerProcess,
-  startProcess,
-  tail,
-  waitFor,
-} from "../../../bench/cluster/processes.ts";
+import type { TikvPrograms } from "../../../bench/cluster/node.ts";
+import { Nodes } from "../../../bench/cluster/nodes.ts";
+import { tail } from "../../../bench/cluster/processes.ts";
 import type { PdFile } from "../../../server/config/pd.ts";
 import type { TikvFile } from "../../../server/config/tikv.ts";
 import { startSmallCluster } from "../server/small-cluster.ts";
@@ -28,13 +23,6 @@ export interface Settings {
   readonly store?: TikvFile;
   readonly pd?: PdFile;
 }
-
-export interface TikvPrograms {
-  readonly store: string;
-  readonly pd: string;
-}
-
-const START_WITHIN_MS = 300_000;
 
 /** A step ends each wait for a lock, and no feed waits long for a resolved timestamp. */
 const DURATIONS_MS = {
@@ -72,21 +60,13 @@ export async function startRutile(settings: Settings): Promise<System> {
 
 export async function startTikv(programs: TikvPrograms, settings: Settings): Promise<System> {
   const nodes = new Nodes(mkdtempSync(join(tmpdir(), "rutile-tikv-")));
-  const started: { process: ServerProcess; log: string }[] = [];
-  // Both programs take the flags of Rutile's commands, which follow the command's name.
-  const start = ({ name, args, log, statusUrl }: Node, file: string): Promise<void> => {
-    const cwd = nodes.directory;
-    started.push({ process: startProcess({ name, file, args: args.slice(1), log, cwd }), log });
-    return waitFor(`${name} serves`, START_WITHIN_MS, () => answersOk(statusUrl), started);
-  };
   const stop = async (): Promise<void> => {
-    await Promise.all(started.map(({ process }) => process.kill()));
+    await Promise.all(nodes.all.map((node) => node.kill()));
     rmSync(nodes.directory, { recursive: true });
   };
   const assertRunning = (): void => {
-    const ended = started.find(({ process }) => !process.alive());
-    if (ended)
-      throw new Error(`${ended.process.name} has ended:\n${tail(ended.log, 1).slice(0, 300)}`);
+    const ended = nodes.all.find((node) => !node.running);
+    if (ended) throw new Error(`${ended.name} has ended:\n${tail(ended.log, 1).slice(0, 300)}`);
   };
   try {
     const pd = await nodes.member(
@@ -98,13 +78,13 @@ export async function startTikv(programs: TikvPrograms, settings: Settings): Pro
         ...settings.pd,
       }),
     );
-    await start(pd, programs.pd);
+    await pd.start(programs);
     const store = await nodes.store(
       "tikv-server",
       [pd],
       tomlOf({ ...TIKV_STORE, ...BOTH_STORES, ...settings.store }),
     );
-    await start(store, programs.store);
+    await store.start(programs);
     return { name: "TiKV", pd: pd.address, assertRunning, stop };
   } catch (error) {
     await stop();

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitFor } from "../../../bench/cluster/processes.ts";
 import { splitAt } from "../../../bench/cluster/split.ts";
-import { residentMemory } from "../../../bench/storage/resources.ts";
+import { residentMemory } from "../../../bench/cluster/usage.ts";
 import { Key } from "../../../engine/base/bytes.ts";
 import { connectTxn, type TxnClient } from "../../../client/index.ts";
 import { type Cluster, withCluster } from "../../rig/tikv-clients/cluster.ts";

@@ -7,7 +7,7 @@ import type { Context } from "../../../../bench/features/step.ts";
 import { TABLE_STEPS } from "../../../../bench/features/table-steps.ts";
 import type { Table } from "../../../../bench/features/target.ts";
 import { rutileTable } from "../../../../bench/features/rutile.ts";
-import { secondsBetween } from "../../../../bench/features/usage.ts";
+import { secondsBetween } from "../../../../bench/cluster/usage.ts";
 import { ROOT } from "../../../../bench/released.ts";
 import { suite } from "../../../harness.ts";
 

@@ -1,0 +1,81 @@
+/** The clusters of `tikv`, each with its data and its steps. */
+import { calls, FAILOVER, FEED, IDLE, JOIN, type KeyStep } from "./key-steps.ts";
+import { keyWorkload, LOAD, RESTART, SPLIT } from "./key-steps.ts";
+import { SQL } from "./sql-steps.ts";
+import type { Workload } from "./step.ts";
+
+export interface Site {
+  readonly stores: 1 | 3;
+  /** Each store's `memory-usage-limit`. */
+  readonly memoryMib: number;
+  /** Starts Rutile's nodes with `--stores auto`. */
+  readonly usesAllCores?: boolean;
+  readonly rows: number;
+  readonly workload: Workload;
+}
+
+const SMALL = { api: "txn", valueBytes: 128 } as const;
+const USUAL = { memoryMib: 2048, rows: 300_000 } as const;
+
+const MAIN_CALLS: readonly KeyStep[] = [
+  ...calls("get", 64),
+  ...calls("get of 100", 16),
+  ...calls("scan of 1,000", 16),
+  ...calls("transfer", 64),
+];
+
+export const SITES: Readonly<Record<string, Site>> = {
+  raw: {
+    ...USUAL,
+    stores: 3,
+    workload: keyWorkload({ ...SMALL, api: "raw" }, [
+      LOAD,
+      ...calls("get", 64, 1),
+      ...calls("scan of 100", 16),
+      ...calls("put", 64, 1),
+    ]),
+  },
+  "three-stores": {
+    ...USUAL,
+    stores: 3,
+    workload: keyWorkload(SMALL, [
+      LOAD,
+      ...MAIN_CALLS,
+      ...calls("get", 1),
+      ...calls("transfer", 1),
+      ...calls("update in one phase", 64, 1),
+      ...calls("pessimistic update", 64),
+      ...calls("insert", 64),
+      FEED,
+      IDLE,
+      RESTART,
+      FAILOVER,
+    ]),
+  },
+  "one-store": { ...USUAL, stores: 1, workload: keyWorkload(SMALL, [LOAD, ...MAIN_CALLS]) },
+  "all-cores": {
+    ...USUAL,
+    stores: 1,
+    usesAllCores: true,
+    workload: keyWorkload(SMALL, [LOAD, ...calls("get of 100", 64), ...calls("transfer", 1024)]),
+  },
+  "1000-regions": {
+    ...USUAL,
+    stores: 3,
+    workload: keyWorkload(SMALL, [
+      LOAD,
+      SPLIT,
+      ...calls("get", 64),
+      ...calls("transfer", 64),
+      RESTART,
+      JOIN,
+    ]),
+  },
+  "beyond-memory": {
+    stores: 1,
+    memoryMib: 256,
+    rows: 660_000,
+    workload: keyWorkload({ api: "txn", valueBytes: 4096, order: "random" }, [LOAD, ...MAIN_CALLS]),
+  },
+  sql: { ...USUAL, rows: 100_000, stores: 1, workload: SQL },
+};

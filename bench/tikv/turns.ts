@@ -1,0 +1,106 @@
+/** Starts a site on each system, and lets the systems take turns at its steps. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Node } from "../cluster/rutile.ts";
+import { readTimes, residentMib, secondsBetween } from "../cluster/usage.ts";
+import { progress, rounded } from "../measure.ts";
+import { scratchDirectory } from "../scratch.ts";
+import type { Results, Sample } from "./report.ts";
+import { SITES } from "./sites.ts";
+import type { Side, Step, Turn } from "./step.ts";
+import { startSystem, type System } from "./systems.ts";
+
+export interface Plan {
+  readonly steps: RegExp;
+  readonly rounds: number;
+  readonly seconds: number;
+  readonly warmUp: number;
+  readonly scale: number;
+  readonly directory: string;
+}
+
+type AnySide = Side<AsyncDisposable>;
+type AnyStep = Step<AsyncDisposable>;
+
+const MEMORY_EVERY_MS = 250;
+const SETTLE_MS = 200;
+const SETTLE_WITHIN_MS = 60_000;
+/** Idle stores of either system take less of a core than this. */
+const BUSY_SHARE = 0.4;
+
+const pidsOf = (nodes: readonly Node[]): number[] => nodes.flatMap((node) => node.pid() ?? []);
+
+export async function runSite(
+  name: string,
+  systems: readonly System[],
+  plan: Plan,
+  results: Results,
+): Promise<void> {
+  const site = SITES[name]!;
+  const rows = Math.ceil((site.rows * plan.scale) / 1000) * 1000;
+  await using stack = new AsyncDisposableStack();
+  const start = async (system: System): Promise<AnySide> => {
+    const { path } = stack.adopt(scratchDirectory(plan.directory, "rutile-bench-"), (scratch) =>
+      scratch.remove(),
+    );
+    const cluster = await startSystem(system, site, path);
+    stack.defer(async () => {
+      await Promise.all([...cluster.stores, ...cluster.pds].map((node) => node.kill()));
+    });
+    return { system, cluster, client: stack.use(await site.workload.connect(cluster, rows, path)) };
+  };
+  progress(`${name}: ${rows} rows`);
+  const sides = await Promise.all(systems.map(start));
+  const peaks = sides.map(() => 0);
+  const sampleMemory = (): void => {
+    for (const [i, { cluster }] of sides.entries())
+      peaks[i] = Math.max(peaks[i]!, residentMib(pidsOf([...cluster.stores, ...cluster.pds])));
+  };
+  stack.use(setInterval(sampleMemory, MEMORY_EVERY_MS));
+  for (const step of site.workload.steps) {
+    if (step.kind !== "needed" && !plan.steps.test(step.title)) continue;
+    const rounds = step.kind === "fault" ? 1 : plan.rounds;
+    for (let round = 0; round < rounds; round++) {
+      const figures: string[] = [];
+      // A turn may pay for the disk writes of the one before, so the order alternates.
+      for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
+        const turn: Turn = { round, rounds, rows, seconds: plan.seconds };
+        if (step.kind === "repeated" && round === 0)
+          await step.run(side, { ...turn, seconds: plan.warmUp });
+        const sample = await measure(step, side, turn);
+        if (sample === undefined) continue;
+        results.add(name, step.title, side.system.name, sample);
+        figures.push(`${side.system.name} ${describe(sample)}`);
+      }
+      if (figures.length > 0) progress(`  ${step.title}: ${figures.join("; ")}`);
+    }
+    for (const side of sides) await step.end?.(side);
+  }
+  for (const [i, { system }] of sides.entries())
+    results.add(name, "all servers at their peak", system.name, { peakMib: peaks[i]! });
+}
+
+/** The CPU time includes the flushes and compactions that follow the step. */
+async function measure(step: AnyStep, side: AnySide, turn: Turn): Promise<Sample | undefined> {
+  const [stores, pds] = [pidsOf(side.cluster.stores), pidsOf(side.cluster.pds)];
+  const [storesBefore, pdsBefore] = [readTimes(stores), readTimes(pds)];
+  const startMs = performance.now();
+  const { count, failed = 0, p99Ms, pauseMs } = await step.run(side, turn);
+  const perSecond = (count * 1000) / (performance.now() - startMs);
+  let [storesAfter, pdsAfter] = [readTimes(stores), readTimes(pds)];
+  for (let waitedMs = 0; waitedMs < SETTLE_WITHIN_MS; waitedMs += SETTLE_MS) {
+    await sleep(SETTLE_MS);
+    const now = readTimes(stores);
+    if (secondsBetween(storesAfter, now) * 1000 < BUSY_SHARE * SETTLE_MS) break;
+    [storesAfter, pdsAfter] = [now, readTimes(pds)];
+  }
+  if (count + failed === 0) return undefined;
+  const calls = { perSecond, p99Ms, failedShare: failed / (count + failed) };
+  if (step.kind === "fault") return { ...calls, pauseMs };
+  const pdUs = (secondsBetween(pdsBefore, pdsAfter) * 1e6) / count;
+  const cpuUs = (secondsBetween(storesBefore, storesAfter) * 1e6) / count + pdUs;
+  return { ...calls, cpuUs, pdUs };
+}
+
+const describe = ({ cpuUs, pauseMs, p99Ms }: Sample): string =>
+  (cpuUs === undefined ? `paused ${rounded(pauseMs!)} ms` : `${rounded(cpuUs)} µs`) +
+  (p99Ms === undefined ? "" : `, p99 ${rounded(p99Ms)} ms`);
