@@ -1,8 +1,9 @@
 /**
- * Reads the memory limit of this process's control group. `process.constrainedMemory()` ignores the
+ * Reads the limits of this process's control group. `process.constrainedMemory()` ignores the
  * group's ancestors, and takes version 1's soft limit, which is a reservation, for a limit.
  */
 import { readFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { posix } from "node:path";
 
 export type ReadText = (path: string) => string | undefined;
@@ -27,6 +28,16 @@ export function cgroupMemoryBytes(read: ReadText = readText): number | undefined
     .map((path) => Number(/^(?:hierarchical_memory_limit )?(\d+)$/m.exec(read(path) ?? "")?.[1]))
     .filter((bytes) => bytes > 0);
   return limits.length === 0 ? undefined : Math.min(...limits);
+}
+
+/** Under cgroup v1, `availableParallelism` can miss a container's CPU quota. */
+export function usableCores(): number {
+  const read = (file: string): string => readText(`/sys/fs/cgroup/${file}`) ?? "";
+  const limits =
+    read("cpu.max") || `${read("cpu/cpu.cfs_quota_us")} ${read("cpu/cpu.cfs_period_us")}`;
+  const [quota = 0, period = 0] = limits.split(/\s+/).map(Number);
+  const allowed = quota > 0 && period > 0 ? Math.floor(quota / period) : Infinity;
+  return Math.max(1, Math.min(availableParallelism(), allowed));
 }
 
 /** The directories of a group and its ancestors below a mount, which may show only a subtree. */

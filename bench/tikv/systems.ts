@@ -20,6 +20,9 @@ rocksdb.writecf.write-buffer-size = "${Math.min(128, memoryMib / 8)}MiB"
 raftdb.max-open-files = 1000
 server.graceful-shutdown-timeout = "20s"`;
 
+const rutileToml = (directory: string): string => `
+backup.allowed-storage = ["${directory}"]`;
+
 /** The stores share a disk, whose other files must not make PD call them full. */
 const sharedToml = (memoryMib: number): string => `
 memory-usage-limit = "${memoryMib}MiB"
@@ -36,7 +39,9 @@ export const startSystem = (system: System, site: Site, directory: string): Prom
     stores: site.stores,
     spareStores: 1,
     firstCli: system.program,
-    storeConfig: sharedToml(site.memoryMib) + (isTikv(system) ? tikvToml(site.memoryMib) : ""),
+    storeConfig:
+      sharedToml(site.memoryMib) +
+      (isTikv(system) ? tikvToml(site.memoryMib) : rutileToml(directory)),
     pdConfig: PD_TOML + (isTikv(system) ? NO_TELEMETRY : ""),
     ...(site.usesAllCores === true && !isTikv(system) && { storesPerNode: "auto" }),
   });

@@ -10,6 +10,7 @@ import { currentHeap, heapShortage, memoryShares, storeHeap } from "../../runtim
 import { tikvSettings } from "../../server/config/tikv.ts";
 import { describeError } from "../../runtime/log.ts";
 import { printError } from "../../runtime/nonblocking.ts";
+import { mayAddStores } from "../../server/supervisor/layout.ts";
 import type { StoreLaunch } from "../../server/supervisor/store-process.ts";
 import { FAILED_STATUS, refuseUsage, serve } from "../common/serve.ts";
 import { limitGarbage } from "../common/v8-flags.ts";
@@ -42,7 +43,11 @@ export async function serveStore({ flags, file, ignored, storeIndex }: StoreLaun
         shortage,
       );
     limitGarbage(limit);
-    return startTikvServer(made.settings, logger, failed);
+    const settings = {
+      ...made.settings,
+      mayAddStores: mayAddStores(file, flags.storesInNode ?? 1),
+    };
+    return startTikvServer(settings, logger, failed);
   });
 }
 

@@ -5,6 +5,7 @@
  */
 import { assert } from "./assert.ts";
 import type { Brand } from "./ids.ts";
+import { copiesNatively, readLatin1, writeLatin1 } from "./latin1.ts";
 
 /** A byte string as one character (U+0000 to U+00FF) a byte. Compare with `<`. Never text. */
 export type Key = Brand<string, "Key">;
@@ -34,6 +35,7 @@ export const keyFromBytes = (bytes: Uint8Array): Key => keyFromRange(bytes, 0, b
  * comparison has to walk. `apply` on a subarray takes 141 ns.
  */
 export function keyFromRange(bytes: Uint8Array, start: number, end: number): Key {
+  if (copiesNatively(end - start, bytes)) return readLatin1(bytes, start, end) as Key;
   if (end - start > CHUNK) return longKey(bytes, start, end);
   const characters = Array<number>(end - start);
   for (let i = start; i < end; i++) characters[i - start] = bytes[i]!;
@@ -63,10 +65,10 @@ export function keyToBytes(key: Key): Uint8Array {
 
 /** Writes the bytes of `key` into `target` from `offset` on; returns the offset behind them. */
 export function writeKey(key: Key, target: Uint8Array, offset: number): number {
-  for (let i = 0; i < key.length; i++) {
-    target[offset + i] = key.charCodeAt(i);
-  }
-  return offset + key.length;
+  const { length } = key;
+  if (copiesNatively(length, target)) writeLatin1(key, target, offset);
+  else for (let i = 0; i < length; i++) target[offset + i] = key.charCodeAt(i);
+  return offset + length;
 }
 
 /**

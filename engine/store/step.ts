@@ -143,7 +143,7 @@ function handle(turn: StoreTurn, input: StoreInput): void {
     case "tick":
       turn.work.resumes = true;
       if (input.inTransit !== undefined) postponeTransfers(turn, input.inTransit);
-      onTick(turn, input.skipped ?? 0, input.isBusy === true, input.busyMs);
+      onTick(turn, input.skipped ?? 0, input.isBusy === true, input);
       return;
     case "resume":
       turn.work.resumes = true;

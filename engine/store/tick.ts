@@ -1,4 +1,5 @@
 /** The periodic work of a store: Raft timers, timeouts, heartbeats and garbage collection. */
+import type { Processor } from "./types.ts";
 import { isOverloaded } from "../raft/delays.ts";
 import { expireProposals } from "../region/deposed.ts";
 import { epochOf } from "../region/descriptor.ts";
@@ -61,7 +62,7 @@ export function onTick(
   turn: StoreTurn,
   skipped: number,
   isBusy: boolean,
-  busyMs: number | undefined,
+  processor: Processor,
 ): void {
   const sinceTickMs = discountStall(turn, skipped);
   measureUsage(turn);
@@ -90,7 +91,7 @@ export function onTick(
   if (turn.pd.registration.type === "joined") {
     tickOracle(turn);
     measureRegions(turn, skipped);
-    report(turn, isOverloaded(turn.delays, turn.now.monotonicMs), busyMs);
+    report(turn, isOverloaded(turn.delays, turn.now.monotonicMs), processor);
     pollSafePoints(turn);
     pollAccessPolicy(turn);
     reportExpiry(turn);

@@ -20,6 +20,15 @@ import type { LockInfo, RawCoprocessorRequest } from "../protocol/gen/kvrpcpb.ts
 
 export type { StoreMessage } from "../region/types.ts";
 
+/**
+ * The cores of the store's machine, of late. `scarce`: none is idle, so the store can take no more
+ * load. `unused`: some are idle, and the node could run a further store.
+ */
+export type Cores = "scarce" | "unused";
+
+/** What the driver has measured of the store's thread and machine. */
+export type Processor = Pick<Extract<StoreInput, { readonly type: "tick" }>, "busyMs" | "cores">;
+
 export type StoreInput =
   /**
    * Time has passed; comes every `tickMs`, but for those `skipped` before it (`idle-ticks.ts`).
@@ -32,6 +41,7 @@ export type StoreInput =
       readonly isBusy?: boolean;
       /** For how long in all the thread has worked, or has waited for a processor. */
       readonly busyMs?: number | undefined;
+      readonly cores?: Cores | undefined;
       readonly inTransit?: readonly PieceMessage[] | undefined;
     }
   | {

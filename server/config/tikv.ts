@@ -39,6 +39,8 @@ export interface TikvFlags extends LogFlags {
   readonly capacity?: number;
   /** Set by a supervisor, for stores that share a file system. */
   readonly storesOnDisk?: number;
+  /** Set by a supervisor too. */
+  readonly storesInNode?: number;
 }
 
 export interface TikvSettings extends LogSettings {
@@ -47,6 +49,8 @@ export interface TikvSettings extends LogSettings {
   readonly addr: Address;
   readonly statusAddr: Address;
   readonly dataDir: string;
+  /** Set by the command, if `--stores auto` would run more stores than the node has. */
+  readonly mayAddStores?: boolean;
   /** For clients, stores and the placement driver. Undefined without TLS. */
   readonly tls: NodeTls | undefined;
   /** Undefined if they are off. */

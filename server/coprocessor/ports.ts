@@ -1,6 +1,5 @@
 /** The coprocessor's ports on Node. Tables are built on first use. */
 import { createHash, randomBytes } from "node:crypto";
-import { keyFromRange } from "../../engine/base/bytes.ts";
 import type { EvalPorts } from "../../engine/coprocessor/expression/ports.ts";
 import { encodeCodePoint } from "../../engine/coprocessor/text/utf8.ts";
 import { bitsOf } from "../../engine/coprocessor/types/hybrid.ts";
@@ -10,17 +9,8 @@ import { createOffload } from "./offload.ts";
 import { compileRegexp } from "./regexp.ts";
 import { platformZones } from "./zones.ts";
 
-/** From this length on, a call into Node's native code costs less than a loop. */
-const NATIVE_BYTES = 24;
-// oxlint-disable-next-line typescript/unbound-method -- Node documents the call on a Uint8Array.
-const { toString } = Buffer.prototype as Buffer;
-
 export const platformPorts: EvalPorts = {
   zones: platformZones,
-  bytesAt: (bytes, start, end) =>
-    end - start < NATIVE_BYTES
-      ? keyFromRange(bytes, start, end)
-      : toString.call(bytes, "latin1", start, end),
   randomBytes: (count) => Uint8Array.from(randomBytes(count)),
   hash: (name, data) => createHash(name).update(data, "latin1").digest("hex"),
   charset: memoized(loadCharset),

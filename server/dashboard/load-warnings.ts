@@ -23,6 +23,7 @@ const MIN_REFUSED_SHARE = 0.01;
 
 export function loadWarnings(context: CallContext): readonly string[] {
   const overloads: string[] = [];
+  const unusedCores: string[] = [];
   const hotspots: string[] = [];
   const largeRegions: string[] = [];
   for (const { id } of context.catalog.stores) {
@@ -31,6 +32,7 @@ export function loadWarnings(context: CallContext): readonly string[] {
     const { admission } = load;
     if (admission !== undefined && isOverloaded(admission))
       overloads.push(describeOverload(id, admission, load.hotspots.length > 0));
+    if (load.needsCores) unusedCores.push(describeUnusedCores(id));
     hotspots.push(...load.hotspots.map((hotspot) => describeHotspot(context, id, hotspot)));
     largeRegions.push(
       ...load.unsplittableRegions.flatMap(
@@ -40,6 +42,7 @@ export function loadWarnings(context: CallContext): readonly string[] {
   }
   return [
     ...firstOf(overloads, "more overloaded store"),
+    ...firstOf(unusedCores, "more saturated store"),
     ...firstOf(hotspots, "more hotspot"),
     ...firstOf(largeRegions, "more oversized region"),
   ];
@@ -65,6 +68,9 @@ function describeOverload(
     `${hasHotspot ? "Spread its hot keys" : "Add stores"}, lower the load, or give batch jobs priority: "low"`
   );
 }
+
+const describeUnusedCores = (store: number): string =>
+  `store ${store} is saturated, while other cores of its machine are idle. A store uses one core: restart its node with --stores auto`;
 
 function describeHotspot(
   { catalog }: CallContext,

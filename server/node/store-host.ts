@@ -61,6 +61,7 @@ export interface StoreHostOptions
   /** Whether the store has little processor time to spare. */
   readonly isBusy?: () => boolean;
   readonly busyMs?: () => number;
+  readonly cores?: () => engine.Cores | undefined;
   /** The pieces of tables that are on their way to other stores. */
   readonly inTransit?: () => readonly engine.PieceMessage[];
   readonly runPlugin?: (effect: EffectOf<"run_plugin">) => void;
@@ -143,6 +144,7 @@ export class StoreHost {
           skipped,
           isBusy: options.isBusy?.() === true,
           busyMs: options.busyMs?.(),
+          cores: options.cores?.(),
           inTransit: options.inTransit?.(),
         }),
       },

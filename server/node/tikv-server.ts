@@ -62,6 +62,7 @@ import { openNodeDisk } from "../../runtime/files/node-keys.ts";
 import { every } from "../../runtime/periodic.ts";
 import { awaitUpgradedPd } from "./older-nodes.ts";
 import { PieceSender, type SendPiece } from "./piece-sender.ts";
+import { IdleCores } from "./idle-cores.ts";
 import { ProcessorLoad } from "./processor-load.ts";
 import { type OpenedStore, openStore, StoreHost } from "./store-host.ts";
 
@@ -183,6 +184,7 @@ class Store {
     this.#logger = logger;
     this.#pieces = new PieceSender(opened.disk, logger, (error) => failed(describeError(error)));
     const processor = new ProcessorLoad();
+    const cores = new IdleCores(settings.mayAddStores === true);
     const admission = (): AdmissionStatistics => this.#host.admission.statistics();
     const reporter = new AdmissionReporter(admission, performance.now());
     const sampler = new KeySampler(() => this.#driver.state);
@@ -198,6 +200,7 @@ class Store {
       requested: (call) => sampler.observe(call),
       isBusy: () => processor.isBusy(),
       busyMs: () => processor.busyMs(),
+      cores: () => cores.state(),
       inTransit: () => [...this.#inTransit],
       send: (effect) => this.#send(effect),
       runPlugin: ({ ticket, request }) => this.#plugins.submit(ticket, request),

@@ -8,8 +8,8 @@
  * i       addr + i   status-addr + 1+i  DIR/store-index-i    NAME.storei.log
  * ```
  */
-import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from "node:fs";
-import { availableParallelism } from "node:os";
+import { usableCores } from "../../runtime/cgroup.ts";
+import { existsSync, lstatSync, readdirSync, statSync } from "node:fs";
 import { dirname, extname, join, resolve } from "node:path";
 import { GIT_IGNORE } from "../../runtime/files/git-ignore.ts";
 import { INDEX_LABEL, NODE_LABEL, nodeLabels } from "../../engine/base/node-labels.ts";
@@ -43,6 +43,10 @@ export const autoCount = (cores: number, limitBytes: number, existing: number): 
     existing,
     Math.min(cores, Math.floor(limitBytes / MIN_AUTO_STORE_BYTES), MAX_AUTO_STORES),
   );
+
+/** Whether `auto` would run more than the node's `count` stores, each of which has `file`. */
+export const mayAddStores = (file: TikvFile, count: number): boolean =>
+  autoCount(usableCores(), count * memoryShares(file).limit, 1) > count;
 
 /** Refuses to leave out a store that has data, because its regions would lose a replica. */
 export function missingStoresProblem(dataDir: string, count: number): string | undefined {
@@ -90,6 +94,7 @@ export function layoutOf(wanted: StoreCount, flags: TikvFlags, node: TikvSetting
       dataDir: directory,
       labels: [...labels, ...nodeLabels(formatAddress(advertised), i)],
       capacity: share(flags.capacity ?? file["raftstore.capacity"] ?? 0),
+      storesInNode: count,
       storesOnDisk: devices.filter((device) => device === devices[i]).length,
       ...(node.logFile !== undefined && { logFile: logFileOf(node.logFile, i) }),
     },
@@ -151,17 +156,6 @@ function deviceOf(directory: string): number {
   let path = resolve(directory);
   while (!existsSync(path)) path = dirname(path);
   return statSync(path).dev;
-}
-
-/** Under cgroup v1, `availableParallelism` can miss a container's CPU quota. */
-function usableCores(): number {
-  const read = (file: string): string =>
-    attempt(() => readFileSync(`/sys/fs/cgroup/${file}`, "latin1")) ?? "";
-  const limits =
-    read("cpu.max") || `${read("cpu/cpu.cfs_quota_us")} ${read("cpu/cpu.cfs_period_us")}`;
-  const [quota = 0, period = 0] = limits.split(/\s+/).map(Number);
-  const allowed = quota > 0 && period > 0 ? Math.floor(quota / period) : Infinity;
-  return Math.min(availableParallelism(), allowed);
 }
 
 /** A path that cannot be read is reported by whatever opens it later. */

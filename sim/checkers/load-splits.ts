@@ -1,4 +1,6 @@
-/** A store splits a region to spread its load only where that can help. */
+/** A store splits a region to spread its load, or asks for cores, only where that can help. */
+import { DEFAULT_LOAD } from "../../engine/store/defaults.ts";
+import { NEEDS_CORES } from "../../engine/store/load/idle-cores.ts";
 import { SPLIT_TO_SPREAD } from "../../engine/store/load/split.ts";
 import { STORE_STEPPED, type StoreTransition } from "../kernel/events.ts";
 import { on } from "../kernel/run-state.ts";
@@ -15,7 +17,10 @@ export function watchLoadSplits(world: World): void {
   on(world, STORE_STEPPED, (_, step) => {
     if (step.before.load.window === step.after.load.window) return;
     for (const effect of step.effects) {
-      if (effect.type !== "log" || effect.message !== SPLIT_TO_SPREAD) continue;
+      if (effect.type !== "log") continue;
+      if (effect.message === NEEDS_CORES)
+        verify({ world, machine: step.machine }, LOAD_SPLITS, idlenessOf(step, "asks for cores"));
+      if (effect.message !== SPLIT_TO_SPREAD) continue;
       const region = Number(effect.fields["region"]);
       const problem = problemOf(world, step, region, Number(effect.fields["parts"]));
       verify({ world, machine: step.machine }, LOAD_SPLITS, problem, region);
@@ -23,16 +28,17 @@ export function watchLoadSplits(world: World): void {
   });
 }
 
-function problemOf(
-  world: World,
-  { machine, before }: StoreTransition,
-  region: number,
-  parts: number,
-): Problem {
-  const { saturation, detectMs } = before.config.load!;
+function idlenessOf({ machine, before }: StoreTransition, action: string): Problem {
+  const { saturation, detectMs } = before.config.load ?? DEFAULT_LOAD;
   const busyMs = machine.busyUs / 1000;
-  if (busyMs < LEAST_FRACTION * saturation * detectMs)
-    return `splits by load, but has been busy for only ${Math.round(busyMs)} ms`;
+  if (busyMs >= LEAST_FRACTION * saturation * detectMs) return undefined;
+  return `${action}, but has been busy for only ${Math.round(busyMs)} ms`;
+}
+
+function problemOf(world: World, step: StoreTransition, region: number, parts: number): Problem {
+  const { before } = step;
+  const idleness = idlenessOf(step, "splits by load");
+  if (idleness !== undefined) return idleness;
   // PD may still count a store that has lost its disk. A hot key adds a part.
   const stores = world.stores.reduce((count, { losses }) => count + 1 + losses.length, 0);
   if (parts >= 2 * stores) return `splits by load into ${parts} parts for ${stores} stores`;

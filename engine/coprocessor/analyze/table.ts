@@ -72,10 +72,7 @@ export class TableAnalysis implements Handler {
       descending: false,
     });
     this.rowWork = ENTRY_WORK * (1 + groups.flat().length);
-    this.#rows = new TableRows(this.scanner.pairs, columns, plan.primaryColumnIds, {
-      zone: UTC,
-      ports: environment.ports,
-    });
+    this.#rows = new TableRows(this.scanner.pairs, columns, plan.primaryColumnIds, { zone: UTC });
     this.#meter = meter;
     this.#collations = this.#rows.types.map((type) =>
       kindOf(type) === "bytes" ? collationOf(type.collate, environment.ports) : undefined,

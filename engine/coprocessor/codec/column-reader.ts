@@ -1,7 +1,6 @@
 /** Decodes the stored values of one column: datums, and the cells of rows of format 2. */
 import { keyFromRange } from "../../base/bytes.ts";
 import type { ColumnInfo } from "../../protocol/gen/tipb.ts";
-import type { EvalPorts } from "../expression/ports.ts";
 import { reject } from "../failure.ts";
 import { timeFromPacked, timeFromPackedWords } from "../time/codec.ts";
 import { durationFromNanos } from "../time/duration.ts";
@@ -41,7 +40,6 @@ const MAX_USES = 32;
 /** What the decoding of values needs from a request. */
 export interface Decoding {
   readonly zone: Zone;
-  readonly ports: Pick<EvalPorts, "bytesAt">;
 }
 
 export function columnReaders(
@@ -66,12 +64,11 @@ export class ColumnReader {
   readonly unsigned: boolean;
   readonly isIntHandle: boolean;
   readonly #zone: Zone;
-  readonly #bytesAt: EvalPorts["bytesAt"];
   readonly #defaultDatum: Uint8Array;
   #default: Value | undefined;
   #scratch: DataView | undefined;
 
-  constructor(info: ColumnInfo, { zone, ports }: Decoding) {
+  constructor(info: ColumnInfo, { zone }: Decoding) {
     const { flag, columnLen: flen, decimal, collation: collate, elems } = info;
     this.id = info.columnId;
     this.type = fieldType(info.tp, { flag, flen, decimal, collate, elems });
@@ -79,7 +76,6 @@ export class ColumnReader {
     this.unsigned = this.kind === "time" || (this.kind === "int" && isStoredUnsigned(this.type));
     this.isIntHandle = info.pkHandle || info.columnId === ColumnId.Handle;
     this.#zone = zone;
-    this.#bytesAt = ports.bytesAt;
     this.#defaultDatum = info.defaultVal;
   }
 
@@ -95,7 +91,7 @@ export class ColumnReader {
       case "int":
         return readCellInt(bytes, start, end, this.unsigned);
       case "bytes":
-        return this.#bytesAt(bytes, start, end);
+        return keyFromRange(bytes, start, end);
       case "real": {
         if (end - start !== 8) this.#mismatch();
         const real = readOrderedFloat(
@@ -143,7 +139,7 @@ export class ColumnReader {
       case Flag.Uvarint:
         return this.#fromInt(readUvarint(bytes, at));
       case Flag.CompactBytes:
-        return this.#fromBytes(this.#bytesAt(bytes, varintEnd(bytes, at), end));
+        return this.#fromBytes(keyFromRange(bytes, varintEnd(bytes, at), end));
       case Flag.Bytes:
         return this.#fromBytes(readMemcomparable(bytes, at, end));
       default:

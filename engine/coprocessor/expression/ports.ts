@@ -69,8 +69,6 @@ export interface EvalPorts {
   /** Without this port, every row is evaluated on the store's thread. */
   readonly offload?: Offload;
   readonly zones: ZoneSource;
-  /** `keyFromRange`, or the platform's faster code for the same result. */
-  readonly bytesAt: (bytes: Uint8Array, start: number, end: number) => Bytes;
   readonly randomBytes: (count: number) => Uint8Array;
   /** The digest in lower-case hexadecimal. */
   readonly hash: (name: HashName, data: Bytes) => string;

@@ -1,4 +1,5 @@
 /** Sends store and region heartbeats. */
+import type { Processor } from "../types.ts";
 import type { PeerId, RegionId } from "../../base/ids.ts";
 import { type Peer, PeerRole } from "../../protocol/gen/metapb.ts";
 import {
@@ -38,10 +39,10 @@ import { withoutGaps } from "../../region/feed-gaps.ts";
 import { replicasToRepair } from "../disk/latent-damage.ts";
 
 /** Sends the heartbeats that are due. `isBusy` tells PD that the store is overloaded. */
-export function report(turn: HeartbeatsTurn, isBusy: boolean, busyMs: number | undefined): void {
+export function report(turn: HeartbeatsTurn, isBusy: boolean, processor: Processor): void {
   const { storeConfig: config } = turn;
   const now = turn.now.monotonicMs;
-  if (takeDueHeartbeat(turn)) reportStore(turn, isBusy, busyMs);
+  if (takeDueHeartbeat(turn)) reportStore(turn, isBusy, processor);
   const changed = changedRegions(turn.events);
   for (const replica of turn.replicas.active()) {
     if (isLeader(replica.raft)) {
@@ -94,7 +95,7 @@ function heartbeatIntervalMs({ region, outgoing }: Replica, usualMs: number): nu
   return isGrowing && !outgoing.some(isLong) ? usualMs / 10 : usualMs;
 }
 
-function reportStore(turn: HeartbeatsTurn, isBusy: boolean, busyMs: number | undefined): void {
+function reportStore(turn: HeartbeatsTurn, isBusy: boolean, processor: Processor): void {
   const replicas = turn.replicas.unsettled();
   const seconds = Math.floor(turn.now.wallMs / 1000);
   callPd(
@@ -121,7 +122,7 @@ function reportStore(turn: HeartbeatsTurn, isBusy: boolean, busyMs: number | und
           receivingSnapCount: replicas.filter(({ incoming }) => incoming !== undefined).length,
           startTime: turn.pd.startedSeconds,
           interval: TimeInterval.make({ startTimestamp: seconds, endTimestamp: seconds }),
-          ...takeLoadStats(turn, busyMs),
+          ...takeLoadStats(turn, processor),
         }),
         load: loadReportOf(turn),
       }),
@@ -139,6 +140,7 @@ const loadReportOf = (turn: HeartbeatsTurn): LoadReport =>
       isRawPrefix: spot.kind === "raw_prefix",
     })),
     unsplittableRegions: unsplittableRegions(turn),
+    needsCores: turn.load.window.needsCores,
   });
 
 export function reportRegion(turn: HeartbeatsTurn, replica: Replica): void {

@@ -1,9 +1,11 @@
 /** Sums the flow by region at each tick, and reports it with the store heartbeat. */
+import type { Cores, Processor } from "../types.ts";
 import type { RegionId } from "../../base/ids.ts";
 import * as idMap from "../../base/id-map.ts";
 import { PeerStat, QueryStats, type StoreStats } from "../../protocol/gen/pdpb.ts";
 import { DEFAULT_LOAD } from "../defaults.ts";
 import { withSamples, workOfFlow } from "./samples.ts";
+import { checkCores } from "./idle-cores.ts";
 import { findHotspots } from "./hotspots.ts";
 import { type EndedWindow, exceedsReadThreshold, reviewCandidates, splitsByLoad } from "./split.ts";
 import type { Counters, FlowEvent, ProcessorUse } from "./state.ts";
@@ -75,7 +77,7 @@ const copyOf = (region: number, old: Readonly<Counters> | undefined): Counters =
  * The load fields of a store heartbeat. Once a heartbeat interval has passed, they include the
  * flow, a new window begins, and regions that were read too much are split.
  */
-export function takeLoadStats(turn: LoadTurn, busyMs: number | undefined): Partial<StoreStats> {
+export function takeLoadStats(turn: LoadTurn, { busyMs, cores }: Processor): Partial<StoreStats> {
   const { events, window, health } = turn.load;
   const slowScore = slowScoreOf(health);
   const nowMs = turn.now.monotonicMs;
@@ -86,10 +88,11 @@ export function takeLoadStats(turn: LoadTurn, busyMs: number | undefined): Parti
   const busiest = all.slice(0, MAX_REPORTED_REGIONS);
   const work = all.reduce((sum, flow) => sum + workOfFlow(flow), 0);
   const measured = { flows: busiest, work, elapsedMs };
-  const processor = busyMs === undefined ? undefined : processorUse(turn, busyMs, measured);
+  const processor = busyMs === undefined ? undefined : processorUse(turn, busyMs, cores, measured);
   const ended = { ...measured, processor };
   const hotspots = findHotspots(turn, ended);
   const candidates = reviewCandidates(turn, ended);
+  const needsCores = checkCores(turn, processor, hotspots.length > 0);
   turn.load = {
     events,
     window: {
@@ -99,6 +102,7 @@ export function takeLoadStats(turn: LoadTurn, busyMs: number | undefined): Parti
       candidates,
       processor,
       hotspots,
+      needsCores,
     },
     health,
   };
@@ -130,6 +134,7 @@ export function takeLoadStats(turn: LoadTurn, busyMs: number | undefined): Parti
 function processorUse(
   turn: LoadTurn,
   busyMs: number,
+  cores: Cores | undefined,
   { flows, work, elapsedMs }: Omit<EndedWindow, "processor">,
 ): ProcessorUse {
   const { saturation, lightWork } = turn.storeConfig.load ?? DEFAULT_LOAD;
@@ -145,11 +150,13 @@ function processorUse(
     utilization < LIGHT_FRACTION * saturation &&
     !flows.some((flow) => exceedsReadThreshold(turn, flow, LIGHT_FRACTION * elapsedMs));
   const lightMs = isLight ? (before?.lightMs ?? 0) + elapsedMs : 0;
-  return { busyMs, utilization, saturatedSinceMs: isSaturated ? sinceMs : undefined, lightMs };
+  const saturatedSinceMs = isSaturated ? sinceMs : undefined;
+  return { busyMs, utilization, saturatedSinceMs, lightMs, cores };
 }
 
 const processorStats = (use: ProcessorUse | undefined): Partial<StoreStats> => ({
   utilizationPercent: use === undefined ? 0 : Math.max(Math.round(100 * use.utilization), 1),
   isSaturated: use?.saturatedSinceMs !== undefined,
+  lacksIdleCore: use?.cores === "scarce",
   isLightlyLoaded: (use?.lightMs ?? 0) >= LIGHT_MS,
 });

@@ -1,4 +1,5 @@
 /** What a store measures for the placement driver's schedulers: request flow and disk latency. */
+import type { Cores } from "../types.ts";
 import type { Key } from "../../base/bytes.ts";
 import type { RegionId, Ticket } from "../../base/ids.ts";
 import * as idMap from "../../base/id-map.ts";
@@ -44,9 +45,11 @@ export interface FlowWindow {
   readonly openReads: ReadonlyMap<Ticket, number>;
   /** By region: those whose requests are sampled. */
   readonly candidates: ReadonlyMap<number, SplitCandidate>;
-  /** `processor` and `hotspots` describe the earlier windows, not the current one. */
+  /** The remaining fields describe the earlier windows, not the current one. */
   readonly processor: ProcessorUse | undefined;
   readonly hotspots: readonly Hotspot[];
+  /** See `checkCores`. */
+  readonly needsCores: boolean;
 }
 
 export interface ProcessorUse {
@@ -57,6 +60,7 @@ export interface ProcessorUse {
   readonly saturatedSinceMs: number | undefined;
   /** For how long the load has been far from causing a split. */
   readonly lightMs: number;
+  readonly cores: Cores | undefined;
 }
 
 export interface SplitCandidate {
@@ -125,6 +129,7 @@ export const noLoad = (): Load => ({
     candidates: new Map(),
     processor: undefined,
     hotspots: [],
+    needsCores: false,
   },
   health: {
     slowScore: 1,

@@ -2,7 +2,7 @@
  * The coprocessor's ports on a simulated store. They are small deterministic substitutes: digests,
  * character sets, weights and zones have the shape of the real ones, but not their values.
  */
-import { type Key, keyFromRange, keyToBytes } from "../../../engine/base/bytes.ts";
+import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
 import { crc64 } from "../../../engine/base/checksum.ts";
 import { compileOffloaded } from "../../../engine/coprocessor/compile/offloaded.ts";
 import type { Charset, EvalPorts } from "../../../engine/coprocessor/expression/ports.ts";
@@ -46,7 +46,6 @@ export const SIMULATED_PORTS: EvalPorts = {
     },
   },
   zones: (name) => (name === SIMULATED_ZONE ? ZONE : undefined),
-  bytesAt: keyFromRange,
   randomBytes: (count) => new Uint8Array(count),
   hash: (name, data) => crc64(keyToBytes((name + data) as Key)).toString(16),
   charset: () => CHARSET,

@@ -2,6 +2,7 @@
  * A server process: start, ticks, inputs and steps. `store.ts` and `placement.ts` have what differs
  * between the two kinds, and `process.ts` what they share.
  */
+import type { Processor } from "../../../engine/store/types.ts";
 import type { Ticket } from "../../../engine/base/ids.ts";
 import type { Call, Machine, Payload, StoreMachine, World } from "../world.ts";
 import { readClock, trueDelay } from "../../clock/clock.ts";
@@ -68,7 +69,12 @@ function tickTimer(world: World, machine: StoreMachine): TickTimer | undefined {
     tickMs: machine.tickMs,
     skippable: () => skippableTicks(machine.state!),
     tick: (skipped) =>
-      machine.inbox.push({ type: "tick", skipped, isBusy: isBusy(world), busyMs: busyMs(machine) }),
+      machine.inbox.push({
+        type: "tick",
+        skipped,
+        isBusy: isBusy(world),
+        ...processorOf(world, machine),
+      }),
   });
 }
 
@@ -112,7 +118,10 @@ export function diskDone(world: World, machine: Machine, track: Track): void {
 /** Periods in which stores are told that their processor is busy alternate with others. */
 const isBusy = ({ timeUs }: World): boolean => Math.floor(timeUs / 3_000_000) % 2 === 1;
 
-const busyMs = ({ busyUs }: Machine): number => busyUs / 1000;
+const processorOf = (world: World, { busyUs }: Machine): Processor => ({
+  busyMs: busyUs / 1000,
+  cores: isBusy(world) ? undefined : "unused",
+});
 
 /** A process that is paused or busy piles up no ticks. */
 export function tick(world: World, machine: Machine): void {
@@ -123,7 +132,7 @@ export function tick(world: World, machine: Machine): void {
   const waiting = isTimed(world)
     ? machine.inbox.some(({ type }) => type === "tick")
     : machine.status === "paused" && machine.inbox.at(-1)?.type === "tick";
-  const use = machine.kind === "store" && { busyMs: busyMs(machine) };
+  const use = machine.kind === "store" && processorOf(world, machine);
   if (!waiting)
     machine.inbox.push({ type: "tick", ...(isBusy(world) && { isBusy: true }), ...use });
   wake(world, machine);

@@ -10,7 +10,14 @@ import type { Member } from "./member.ts";
 import type { Stores } from "./stores.ts";
 
 const HOUR_MS = 3_600_000;
-const FLAWS = ["", "", "", "is not saturated", "does not lead", "has busy peers"] as const;
+const FLAWS = [
+  "",
+  "",
+  "has peers without an idle core",
+  "is not saturated",
+  "does not lead",
+  "has busy peers",
+] as const;
 
 /** One region gets far more writes than all others together. */
 export function offerProblem(member: Member, random: Random): Problem {
@@ -24,7 +31,11 @@ export function offerProblem(member: Member, random: Random): Problem {
     const stats = pdpb.StoreStats.make({ ...known.store(storeId).stats, ...fields, storeId });
     return copy.call("StoreHeartbeat", { stats, problems: [] })?.loadSplits ?? [];
   };
-  const idle = { peerStats: [], utilizationPercent: flaw === "has busy peers" ? 85 : 30 };
+  const idle = {
+    peerStats: [],
+    utilizationPercent: flaw === "has busy peers" ? 85 : 30,
+    lacksIdleCore: flaw === "has peers without an idle core",
+  };
   for (const id of up) report(id, idle);
   const peerStats = infos.map(({ region }, i) => {
     const queryStats = pdpb.QueryStats.make({ put: i === 0 ? 1e7 : 1e4 });

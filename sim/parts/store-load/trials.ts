@@ -74,9 +74,16 @@ export const loadTrials: Part = (world) => {
     for (let second = 1; second <= 15 && borders === undefined; second++) {
       for (let tick = 0; tick < 10; tick++)
         serve(turn, Array.from({ length: batch }, nextCall), keys.length, random() < 0.5);
-      expect(second === 1 || !takeLoadStats(turn, 0).interval, "reports an empty interval");
+      expect(
+        second === 1 || !takeLoadStats(turn, { busyMs: 0 }).interval,
+        "reports an empty interval",
+      );
       now.monotonicMs += 1000;
-      const stats = takeLoadStats(turn, now.monotonicMs * (obstacle === "idle" ? 0.5 : 0.9));
+      const busyMs = now.monotonicMs * (obstacle === "idle" ? 0.5 : 0.9);
+      const stats = takeLoadStats(turn, { busyMs, cores: "unused" });
+      const { needsCores, hotspots } = turn.load.window;
+      const mayAsk = obstacle !== "idle" && second >= 10 && hotspots.length === 0;
+      expect(mayAsk || !needsCores, "asks for cores that would not help");
       const counts = [
         stats.queryStats!.get + stats.queryStats!.put,
         stats.keysRead! + stats.keysWritten!,
@@ -86,7 +93,7 @@ export const loadTrials: Part = (world) => {
       for (const id of [0, regionId]) onLoadSplits(turn, [{ regionId: id, parts, gain }]);
       for (const { purpose } of idMap.values(turn.pd.calls.byTicket))
         if (purpose.type === "split") borders = purpose.keys;
-      const hasActed = borders !== undefined || turn.load.window.hotspots.length > 0;
+      const hasActed = borders !== undefined || hotspots.length > 0;
       expect(!hasActed || second >= 10, `splits or reports a hotspot after only ${second} s`);
     }
     // A store refuses such requests. They must not become samples.

@@ -1,5 +1,6 @@
 import * as assert from "uvu/assert";
 import { DEFAULT_LOAD } from "../../../engine/store/defaults.ts";
+import { IdleCores } from "../../../server/node/idle-cores.ts";
 import { busyTime } from "../../../server/node/processor-load.ts";
 import { suite } from "../../harness.ts";
 
@@ -10,6 +11,22 @@ test("waiting for a processor saturates a thread only if it has much work", () =
   assert.ok(busyTime(0.6, 0.95) > DEFAULT_LOAD.saturation);
   assert.is(busyTime(0.6, 0.6), 0.6);
   assert.is(busyTime(0.9, 0), 0.9, "only Linux tells how long a thread was runnable");
+});
+
+test("idle cores count only as far as the process may use them", () => {
+  const stateOf = (usable: number, idle: number, own: number, mayAddStores = true) => {
+    let now = 0;
+    const read = () => ({ now, idle: idle * now, own: own * now });
+    const cores = new IdleCores(mayAddStores, usable, read);
+    assert.is(cores.state((now = 1000)), undefined, "the first window has not ended");
+    return cores.state((now = 10_000));
+  };
+  assert.is(stateOf(8, 6.8, 1.2), "unused");
+  assert.is(stateOf(8, 6.8, 1.2, false), undefined);
+  assert.is(stateOf(2, 0.3, 0.4), "scarce");
+  assert.is(stateOf(1, 60, 1), "scarce", "a container on an idle machine");
+  assert.is(stateOf(1, 0.45, 0.55), undefined, "a follower on a machine of its own");
+  assert.is(stateOf(8, NaN, 1), undefined, "only Linux tells");
 });
 
 test.run();

@@ -4,8 +4,10 @@ import {
   compareBytes,
   hasPrefix,
   keyFromBytes,
+  keyFromRange,
   keyToBytes,
   prefixEnd,
+  writeKey,
 } from "../../../engine/base/bytes.ts";
 import { suite } from "../../harness.ts";
 
@@ -26,6 +28,23 @@ test("a key gives back the bytes it was made of", async () => {
   await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 10_000 }), (bytes) => {
       assert.equal(keyToBytes(keyFromBytes(bytes)), bytes);
+    }),
+  );
+});
+
+test("short and long keys are copied exactly, from and to any place of a view", async () => {
+  const bytes = (maxLength: number) => fc.uint8Array({ maxLength, size: "max" });
+  await fc.assert(
+    fc.property(bytes(80), bytes(200), bytes(80), (before, own, after) => {
+      const view = Uint8Array.of(1, ...before, ...own, ...after).subarray(1);
+      const end = before.length + own.length;
+      const key = keyFromRange(view, before.length, end);
+      assert.is(key, String.fromCharCode(...own));
+      const target = Uint8Array.of(1, ...view)
+        .subarray(1)
+        .fill(0, before.length, end);
+      assert.is(writeKey(key, target, before.length), end);
+      assert.equal(target, view);
     }),
   );
 });

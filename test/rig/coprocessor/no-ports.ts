@@ -1,5 +1,4 @@
 /** A coprocessor without the ports of a platform. A request that needs one fails and names it. */
-import { keyFromRange } from "../../../engine/base/bytes.ts";
 import type { EvalPorts } from "../../../engine/coprocessor/expression/ports.ts";
 import { reject } from "../../../engine/coprocessor/failure.ts";
 import { coprocessorOf } from "../../../engine/coprocessor/job.ts";
@@ -9,7 +8,6 @@ const unsupported = (what: string) => (): never => reject(`this store has no ${w
 
 const NO_PORTS: EvalPorts = {
   zones: unsupported("time zone database"),
-  bytesAt: keyFromRange,
   randomBytes: unsupported("random source"),
   hash: unsupported("hash functions"),
   charset: unsupported("character set tables"),

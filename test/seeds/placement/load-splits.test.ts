@@ -70,6 +70,13 @@ test("a saturated store is offered one part for each store that could lead it", 
     partsWith((model) => model.member.change(halt)),
     [],
   );
+  const occupyCores = (model: Model): void => {
+    for (const store of model.stores) {
+      const { stats } = store;
+      store.stats = () => ({ ...stats!(), lacksIdleCore: true });
+    }
+  };
+  assert.equal(partsWith(occupyCores), []);
   // No store is saturated, or all are.
   for (const least of [2, 0])
     assert.equal(

@@ -1,4 +1,5 @@
 import * as assert from "uvu/assert";
+import type { Cores } from "../../../engine/store/types.ts";
 import { Key } from "../../../engine/base/bytes.ts";
 import { Ticket } from "../../../engine/base/ids.ts";
 import * as idMap from "../../../engine/base/id-map.ts";
@@ -163,9 +164,9 @@ test("a few hot keys are named if they have most of the work, but sharded sequen
 });
 
 /** Runs for 100 ms, of which the store's thread is busy for this fraction. */
-function tick(cluster: RunningCluster, node: Node, utilization: number): void {
+function tick(cluster: RunningCluster, node: Node, utilization: number, cores?: Cores): void {
   cluster.nowMs += 100;
-  node.inbox.push({ type: "tick", busyMs: utilization * cluster.nowMs });
+  node.inbox.push({ type: "tick", busyMs: utilization * cluster.nowMs, cores });
   cluster.settle();
 }
 
@@ -182,6 +183,29 @@ test("a load is light while twice as much would split nothing", () => {
   };
   assert.equal([isLight(0.2, 30), isLight(0.4, 30), isLight(0.2, 20)], [true, false, false]);
   assert.not(isLight(0.2, 0), "with splits by load off, hot regions stay apart");
+});
+
+test("a store asks for cores while it is saturated beside unused ones, unless one key is the cause", () => {
+  const needsCores = (utilization: number, cores: Cores | undefined, keys: number): boolean => {
+    const cluster = new RunningCluster(1, {
+      load: { ...DEFAULT_LOAD, detectMs: 2000, lightWork: 0 },
+    });
+    const { node } = cluster.leaderAt("a");
+    for (let i = 0; i < 800; i++) {
+      const key = Key(`k${((i * 37) % 91) % keys}`);
+      cluster.ask(node, {
+        method: "RawGet",
+        request: RawGetRequest.make({ context: cluster.context(), key }),
+      });
+      if (i % 10 === 0) tick(cluster, node, utilization, cores);
+    }
+    return node.state!.load.window.needsCores;
+  };
+  assert.ok(needsCores(1, "unused", 91));
+  assert.not(needsCores(0.5, "unused", 91));
+  assert.not(needsCores(1, "scarce", 91));
+  assert.not(needsCores(1, undefined, 91));
+  assert.not(needsCores(1, "unused", 1));
 });
 
 test("a busy store that sees its writes complete late is not slow, unless its disk is", () => {

@@ -237,6 +237,7 @@ test("advice about load names the remedy, leaves the cluster healthy, and ends w
   const [row] = (await overviewOf(member.context, [])).stores.rows;
   assert.equal([row?.waitMs, row?.refusedPerSecond], [5, 10]);
   assert.is(await report({ admission: calm }), "");
+  assert.match(await report({ needsCores: true }), /store 1 is saturated, .* --stores auto$/);
 
   const hot = {
     regionId: 7,

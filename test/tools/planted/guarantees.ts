@@ -189,4 +189,14 @@ export const GUARANTEE_BUGS: readonly PlantedBug[] = [
       "Number(isDown(info, b)) - Number(isDown(info, a))",
     ],
   ),
+  bug("GU23", "PD offers splits to stores that share busy cores", "placement", "scheduler", [
+    "engine/placement/schedule/schedulers/load-splits",
+    "statsOf(context, store)?.lacksIdleCore !== true &&",
+    "",
+  ]),
+  bug("GU24", "a store asks for cores although one key saturates it", "placement", "store-load", [
+    "engine/store/load/idle-cores",
+    " && !hasHotspot",
+    "",
+  ]),
 ];

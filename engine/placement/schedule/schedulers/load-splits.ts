@@ -62,6 +62,7 @@ function splitOf(
   const meanLoad = meanOf(({ id }) => totalLoad(context, id));
   // Utilization does not tell how much more a store can take, because its batches would grow.
   const hasSpareTime = (store: StoreInfo): boolean =>
+    statsOf(context, store)?.lacksIdleCore !== true &&
     (statsOf(context, store)?.utilizationPercent || 100) < BUSY_FRACTION * utilizationPercent;
   const spreadLoad = meanOf((store) => (hasSpareTime(store) ? totalLoad(context, store.id) : load));
   if (!others.some(hasSpareTime) || load <= Math.max(meanLoad, spreadLoad)) return undefined;

@@ -65,12 +65,6 @@ test("LIKE finds by searching what it finds by steps, also among invalid bytes",
   );
 });
 
-test("the platform makes a string of any bytes, whether they are few or many", () => {
-  const bytes = Uint8Array.from({ length: 300 }, (_, i) => i).subarray(2);
-  for (const end of [3, 10, 298])
-    assert.is(platformPorts.bytesAt(bytes, 3, end), String.fromCharCode(...bytes.subarray(3, end)));
-});
-
 test("regular expressions take positions, occurrences and match types", () => {
   assert.is(evaluate(call("RegexpLikeSig", { ...INT, collate: -45 }, "A", "a")), "1");
   assert.is(evaluate(call("RegexpLikeSig", { ...INT, collate: -45 }, "A", "a", "ic")), "0");

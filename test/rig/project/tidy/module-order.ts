@@ -112,6 +112,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "errors.ts",
       "events.ts",
       "arguments.ts",
+      "latin1.ts",
       "bytes.ts",
       "ports.ts",
       "options.ts",
