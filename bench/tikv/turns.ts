@@ -23,7 +23,7 @@ type AnyStep = Step<AsyncDisposable>;
 
 const MEMORY_EVERY_MS = 250;
 const SETTLE_MS = 200;
-const SETTLE_WITHIN_MS = 60_000;
+const SETTLE_WITHIN_MS = 10_000;
 /** Idle stores of either system take less of a core than this. */
 const BUSY_SHARE = 0.4;
 
@@ -86,6 +86,9 @@ async function measure(step: AnyStep, side: AnySide, turn: Turn): Promise<Sample
   const startMs = performance.now();
   const { count, failed = 0, p99Ms, pauseMs } = await step.run(side, turn);
   const perSecond = (count * 1000) / (performance.now() - startMs);
+  if (count + failed === 0) return undefined;
+  const calls = { perSecond, p99Ms, failedShare: failed / (count + failed) };
+  if (step.kind === "fault") return { ...calls, pauseMs };
   let [storesAfter, pdsAfter] = [readTimes(stores), readTimes(pds)];
   for (let waitedMs = 0; waitedMs < SETTLE_WITHIN_MS; waitedMs += SETTLE_MS) {
     await sleep(SETTLE_MS);
@@ -93,9 +96,6 @@ async function measure(step: AnyStep, side: AnySide, turn: Turn): Promise<Sample
     if (secondsBetween(storesAfter, now) * 1000 < BUSY_SHARE * SETTLE_MS) break;
     [storesAfter, pdsAfter] = [now, readTimes(pds)];
   }
-  if (count + failed === 0) return undefined;
-  const calls = { perSecond, p99Ms, failedShare: failed / (count + failed) };
-  if (step.kind === "fault") return { ...calls, pauseMs };
   const pdUs = (secondsBetween(pdsBefore, pdsAfter) * 1e6) / count;
   const cpuUs = (secondsBetween(storesBefore, storesAfter) * 1e6) / count + pdUs;
   return { ...calls, cpuUs, pdUs };
