@@ -39,9 +39,11 @@ export function describeProgress(name: string, progress: Progress, isShort: bool
   return `${name}: ${stage}, ${time}, ${counted(requests, "request")}, ${counted(faults, "fault")}`;
 }
 
-export function headline(name: string, { failure, counts, ms, wasUnused }: Result): string {
+export function headline(name: string, result: Result): string {
+  const { failure, counts, ms, wasUnused, hasTidb } = result;
   const verdict = wasUnused ? "NOT TESTED" : failure === undefined ? "passed" : "FAILED";
-  const faults = wasUnused ? "no request reached a store" : describeCounts(counts);
+  const nothing = hasTidb ? "no statement reached a table" : "no request reached a store";
+  const faults = wasUnused ? nothing : describeCounts(counts);
   const why = failure === undefined ? "" : `: the ${failure.step} ${failure.problem}`;
   return `${name}: ${verdict} in ${seconds(ms)} (${faults})${why}`;
 }

@@ -1,4 +1,7 @@
-/** One run: a new cluster, the setup, the program under faults, and the check. */
+/**
+ * One run: a new cluster, TiDB if the user asks for it, the setup, the program under faults, and
+ * the check.
+ */
 import { awakeMs, suspendedMs } from "./clock.ts";
 import { Cluster, type Size } from "./cluster/cluster.ts";
 import { resolveLocks } from "./cluster/locks.ts";
@@ -7,7 +10,7 @@ import type { Settings } from "./cluster/settings.ts";
 import { RunFailure } from "./failure.ts";
 import { type Acted, type Draw, type Injected, Injection } from "./faults/injection.ts";
 import type { Silence } from "./faults/traffic/activity.ts";
-import type { Variables } from "./processes/environment.ts";
+import type { Addresses, Variables } from "./processes/environment.ts";
 import { type FailedTest, failedTests } from "./processes/failed-tests.ts";
 import { lastLines } from "./processes/output.ts";
 import { type Launch, type OutputMode, runProgram } from "./processes/program.ts";
@@ -31,7 +34,7 @@ export interface Plan {
   readonly outputMode: OutputMode;
   readonly onActed: ((acted: Acted) => void) | undefined;
   /** Takes the place of the program. Returns a test of whether the cluster is to stop. */
-  readonly serve?: ((pd: string) => () => boolean) | undefined;
+  readonly serve?: ((addresses: Addresses) => () => boolean) | undefined;
 }
 
 export type Step = "setup" | "program" | "check";
@@ -68,7 +71,7 @@ export interface Result extends Injected {
 }
 
 export interface Progress {
-  readonly stage: Step | "starting" | "recovering";
+  readonly stage: Step | "starting" | "starting TiDB" | "recovering";
   readonly ms: number;
   readonly requests: number;
   readonly faults: number;
@@ -107,6 +110,7 @@ export class Run {
     const suspendedBeforeMs = suspendedMs();
     try {
       await this.#cluster.open(size, draw && this.#injection.intercept);
+      await this.#startTidb();
       await this.#setUp();
       let failure = await this.#runProgram();
       const wasUnused = draw !== undefined && this.#injection.requests === 0;
@@ -137,6 +141,13 @@ export class Run {
     this.#cluster.problem ??= "the run was cancelled";
   }
 
+  async #startTidb(): Promise<void> {
+    const { tidb } = this.#subject.settings;
+    if (tidb === undefined) return;
+    this.#stage = "starting TiDB";
+    await this.#cluster.startTidb(tidb);
+  }
+
   async #setUp(): Promise<void> {
     const { setup } = this.#subject;
     if (setup === undefined) return;
@@ -153,7 +164,7 @@ export class Run {
     this.#injection.start();
     if (serve === undefined)
       return this.#launch("program", this.#subject.program, () => this.#injection.isOverdue());
-    await this.#cluster.waitFor(serve(this.#cluster.pd), Infinity);
+    await this.#cluster.waitFor(serve(this.#cluster.addresses), Infinity);
     return undefined;
   }
 
@@ -192,7 +203,7 @@ export class Run {
     const { problem, output } = await runProgram(this.#workspace, {
       command,
       variables,
-      pd: cluster.pd,
+      addresses: cluster.addresses,
       outputMode: this.#plan.outputMode,
       mustEnd: (outputMs) => {
         if (cluster.problem !== undefined || !isOverdue()) return cluster.problem;

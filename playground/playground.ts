@@ -7,7 +7,7 @@ import { join, resolve as resolvePath } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startNode } from "./node-process.ts";
 import type { NodeProcess } from "./node-process.ts";
-import { TIDB_SUPERVISOR, tidbArguments, type TidbPlan } from "./tidb.ts";
+import { TIDB_SETTINGS, TIDB_SUPERVISOR, tidbArguments, type TidbPlan } from "./tidb.ts";
 import { DEFAULT_KEYSPACE } from "../engine/base/keyspace.ts";
 import type { StoreRow } from "../engine/placement/admin/dashboard-types.ts";
 import { machineBytes } from "../runtime/memory.ts";
@@ -186,7 +186,10 @@ export class Playground {
     if (this.stopping) throw new PlaygroundFailure("the playground was stopped");
     const directory = join(this.plan.directory, TIDB);
     makeDirectory(directory);
-    const args = [...tidbArguments(plan, directory, this.pdAddress), ...this.#config(TIDB)];
+    const args = [
+      ...tidbArguments(plan, directory, this.pdAddress),
+      ...this.#config(TIDB, [TIDB_SETTINGS]),
+    ];
     this.#start(TIDB, args, TIDB_SUPERVISOR);
     const look = (): Promise<unknown> => this.#get("/status", `127.0.0.1:${plan.statusPort}`);
     await this.#until("TiDB serves", look, TIDB_READY_WITHIN_MS);

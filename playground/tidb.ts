@@ -15,6 +15,9 @@ export const TIDB_SUPERVISOR: string = fileURLToPath(
   new URL("tidb-supervisor.js", import.meta.url),
 );
 
+/** Some releases of TiDB report their use to its makers by default. */
+export const TIDB_SETTINGS = "enable-telemetry = false";
+
 /** TiDB's usual ports, or the two from `firstPort` on. */
 export const planTidb = (binary: string, firstPort: number | undefined): TidbPlan => ({
   binary: resolve(binary),
@@ -23,18 +26,18 @@ export const planTidb = (binary: string, firstPort: number | undefined): TidbPla
 });
 
 /** Why TiDB cannot start. Another server on its ports would be taken for it. */
-export async function checkTidb({
-  binary,
-  port,
-  statusPort,
-}: TidbPlan): Promise<string | undefined> {
+export const checkTidb = async (plan: TidbPlan): Promise<string | undefined> =>
+  checkTidbBinary(plan.binary) ?? (await checkPort(plan.port)) ?? checkPort(plan.statusPort);
+
+/** Why the value of `--tidb` cannot be run. */
+export function checkTidbBinary(binary: string): string | undefined {
+  const remedy = "Pass the path of the program tidb-server";
   try {
     accessSync(binary, constants.X_OK);
-    if (!statSync(binary).isFile()) return `--tidb: ${binary} is not a file`;
+    return statSync(binary).isFile() ? undefined : `--tidb: ${binary} is not a file. ${remedy}`;
   } catch (error) {
-    return `--tidb: cannot run ${binary}: ${problemOf(error)}`;
+    return `--tidb: cannot run ${binary}: ${problemOf(error)}. ${remedy}`;
   }
-  return (await checkPort(port)) ?? checkPort(statusPort);
 }
 
 /** The arguments of the supervisor. TiDB runs in `directory`. */

@@ -1,4 +1,6 @@
-/** The nodes of one run, each in a process of its own, and the relays in front of the stores. */
+/**
+ * The nodes of one run, each in a process of its own, the relays in front of the stores, and TiDB.
+ */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,9 +10,11 @@ import { fetchText } from "../../runtime/http/client.ts";
 import { problemOf } from "../../runtime/problem.ts";
 import { awakeMs } from "../clock.ts";
 import { RunFailure } from "../failure.ts";
+import type { Addresses } from "../processes/environment.ts";
 import type { Workspace } from "../processes/workspace.ts";
 import type { Intercept } from "../relay/exchange.ts";
 import { HOST, Relay } from "../relay/relay.ts";
+import { TidbServer } from "../tidb/server.ts";
 import { type Ports, reservePorts } from "./ports.ts";
 import { type Protection, readProtections } from "./protections.ts";
 import {
@@ -38,6 +42,7 @@ export interface Node {
 }
 
 const READY_WITHIN_MS = 60_000;
+const TIDB_WITHIN_MS = 300_000;
 const LOOK_EVERY_MS = 20;
 const SPACE_EVERY_MS = 200;
 const HTTP_CALL = { tls: undefined, timeoutMs: 2000, maxBytes: 64 << 20 };
@@ -45,8 +50,8 @@ const HTTP_CALL = { tls: undefined, timeoutMs: 2000, maxBytes: 64 << 20 };
 export class Cluster {
   readonly members: Node[] = [];
   readonly stores: Node[] = [];
-  /** Set once the cluster has failed in a way that no fault explains. */
-  problem: string | undefined;
+  tidb: TidbServer | undefined;
+  #problem: string | undefined;
   readonly #workspace: Workspace;
   readonly #settings: Settings;
   readonly #running = new Set<NodeProcess>();
@@ -61,6 +66,20 @@ export class Cluster {
     this.#settings = settings;
   }
 
+  /** Set once the cluster has failed in a way that no fault explains. */
+  get problem(): string | undefined {
+    return (this.#problem ??= this.#isClosed ? undefined : this.tidb?.problem);
+  }
+
+  set problem(problem: string | undefined) {
+    this.#problem = problem;
+  }
+
+  get addresses(): Addresses {
+    const { pd, tidb } = this;
+    return { pd, ...(tidb && { tidb: `${HOST}:${tidb.port}`, "tidb-port": String(tidb.port) }) };
+  }
+
   /** Clients learn the other members from this one. */
   get pd(): string {
     return this.members[0]!.statusAddress;
@@ -68,12 +87,24 @@ export class Cluster {
 
   /** Without `intercept` there are no relays. */
   async open(size: Size, intercept: Intercept | undefined): Promise<void> {
-    const ports = (this.#ports = await reservePorts(this.#settings.pdPort));
+    const { pdPort, tidbPort } = this.#settings;
+    const fixed = { "--pd-port": pdPort, "--tidb-port": tidbPort };
+    const ports = (this.#ports = await reservePorts(fixed));
     this.#addMembers(size.members, ports);
     await this.#addStores(size.stores, ports, intercept);
     await this.start([...this.members, ...this.stores]);
     await this.ready();
     this.#spaceTimer = setInterval(() => this.#noteFreeSpace(), SPACE_EVERY_MS).unref();
+  }
+
+  /** Resolves when TiDB serves. */
+  async startTidb(binary: string): Promise<void> {
+    const port = this.#settings.tidbPort ?? this.#ports!.next();
+    const plan = { binary, port, statusPort: this.#ports!.next() };
+    const tidb = (this.tidb = new TidbServer(plan, this.#workspace, this.pd));
+    if (await this.waitFor(() => tidb.serves(), TIDB_WITHIN_MS)) return;
+    const timedOut = `TiDB did not start in ${TIDB_WITHIN_MS / 1000} s, so the run says nothing about the program`;
+    throw new RunFailure(this.#spaceProblem ?? [timedOut, ...tidb.lastErrors].join("\n"));
   }
 
   /** Resolves when the nodes listen. */
@@ -124,6 +155,7 @@ export class Cluster {
         );
       await this.#until(`${name} answers`, answers);
     }
+    await this.#until("TiDB answers", () => this.tidb?.serves() ?? true);
     await this.ready();
   }
 
@@ -153,6 +185,7 @@ export class Cluster {
   async close(): Promise<void> {
     this.#isClosed = true;
     clearInterval(this.#spaceTimer);
+    await this.tidb?.kill();
     for (const { relay } of this.stores) relay?.close();
     await Promise.all([...this.#running].map((one) => one.kill()));
     this.#ports?.release();

@@ -8,8 +8,9 @@ import { RunFailure } from "../failure.ts";
 import { HOST } from "../relay/relay.ts";
 
 const FIRST = 10_100;
-const BLOCK = 20;
-const BLOCKS = 240;
+/** Enough for three members of PD, four stores with their relays, and TiDB. */
+const BLOCK = 24;
+const BLOCKS = 200;
 const ATTEMPTS = 100;
 
 export interface Ports {
@@ -18,14 +19,17 @@ export interface Ports {
 }
 
 /**
- * The first port of a block stays bound, so that another run takes another block. `fixed` is the
- * user's port for PD, which must be free and which the block does not include.
+ * The first port of a block stays bound, so that another run takes another block. `fixed` has the
+ * user's ports by their flags. They must be free, and the block does not include them.
  */
-export async function reservePorts(fixed?: number): Promise<Ports> {
-  if (fixed !== undefined) await checkFree(fixed);
+export async function reservePorts(
+  fixed: Readonly<Record<string, number | undefined>> = {},
+): Promise<Ports> {
+  for (const [flag, port] of Object.entries(fixed))
+    if (port !== undefined) await checkFree(port, flag);
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     let port = FIRST + BLOCK * randomInt(BLOCKS);
-    if (fixed !== undefined && fixed >= port && fixed < port + BLOCK) continue;
+    if (Object.values(fixed).some((one = 0) => one >= port && one < port + BLOCK)) continue;
     const first = await bind(port);
     if (first === undefined) continue;
     const rest = await Promise.all(Array.from({ length: BLOCK - 1 }, (_, i) => bind(port + 1 + i)));
@@ -37,11 +41,11 @@ export async function reservePorts(fixed?: number): Promise<Ports> {
 }
 
 /** Another cluster at that port would answer the program, and might lose its data to the tests. */
-async function checkFree(port: number): Promise<void> {
+async function checkFree(port: number, flag: string): Promise<void> {
   const server = await bind(port);
   if (server === undefined)
     throw new RunFailure(
-      `cannot listen at ${HOST}:${port}. Stop the server that has this port, or choose another --pd-port`,
+      `cannot listen at ${HOST}:${port}. Stop the server that has this port, or choose another ${flag}`,
     );
   await new Promise((resolve) => server.close(resolve));
 }

@@ -1,8 +1,9 @@
 /** What the user chooses about the clusters, and the configuration files that follow from it. */
 import { readFileSync, statfsSync } from "node:fs";
-import { dirname } from "node:path";
+import { dirname, resolve } from "node:path";
 import { parse, stringify, type TomlTable } from "smol-toml";
 import { memorySetting } from "../../playground/playground.ts";
+import { checkTidbBinary } from "../../playground/tidb.ts";
 import { loadFile } from "../../server/config/file.ts";
 import { preAllocProblem } from "../../server/config/keyspaces.ts";
 import { TIKV_SCHEMA } from "../../server/config/tikv-schema.ts";
@@ -10,14 +11,19 @@ import { TIKV_UPSTREAM } from "../../server/config/upstream.ts";
 import { RunFailure } from "../failure.ts";
 import { decodeText } from "../../runtime/text-file.ts";
 
-/** The values of `--pd-port`, `--config` and `--keyspace`. */
+/** The values of `--pd-port`, `--config`, `--keyspace`, `--tidb` and `--tidb-port`. */
 export interface ClusterFlags {
   readonly pdPort?: number | undefined;
   readonly config?: string | undefined;
   readonly keyspace?: readonly string[] | undefined;
+  readonly tidb?: string | undefined;
+  readonly tidbPort?: number | undefined;
 }
 
 export interface Settings {
+  /** The absolute path of `tidb-server`, if each run starts one. */
+  readonly tidb: string | undefined;
+  readonly tidbPort: number | undefined;
   readonly pdPort: number | undefined;
   /** PD creates these keyspaces, and the stores use API version 2. */
   readonly keyspaces: readonly string[] | undefined;
@@ -34,6 +40,8 @@ const SPACE_MARGIN_BYTES = 1 << 20;
 const TLS_KEYS = ["security.ca-path", "security.cert-path", "security.key-path"] as const;
 
 export const DEFAULT_SETTINGS: Settings = {
+  tidb: undefined,
+  tidbPort: undefined,
   pdPort: undefined,
   keyspaces: undefined,
   store: {},
@@ -41,10 +49,12 @@ export const DEFAULT_SETTINGS: Settings = {
 };
 
 /** Reads the user's file once, so that all runs have the same settings. */
-export function readSettings({ pdPort, config, keyspace: keyspaces }: ClusterFlags): Settings {
-  const problem = preAllocProblem(keyspaces, "--keyspace");
+export function readSettings(flags: ClusterFlags): Settings {
+  const { pdPort, config, keyspace: keyspaces, tidbPort } = flags;
+  const tidb = flags.tidb === undefined ? undefined : resolve(flags.tidb);
+  const problem = preAllocProblem(keyspaces, "--keyspace") ?? (tidb && checkTidbBinary(tidb));
   if (problem !== undefined) throw new RunFailure(problem);
-  if (config === undefined) return { ...DEFAULT_SETTINGS, pdPort, keyspaces };
+  if (config === undefined) return { ...DEFAULT_SETTINGS, pdPort, keyspaces, tidb, tidbPort };
   const loaded = loadFile(config, TIKV_SCHEMA, TIKV_UPSTREAM);
   if (!loaded.ok) throw new RunFailure(loaded.detail);
   const { values } = loaded;
@@ -55,7 +65,7 @@ export function readSettings({ pdPort, config, keyspace: keyspaces }: ClusterFla
     throw new RunFailure(`--keyspace needs storage.api-version = 2, but ${config} has 1`);
   const store = parse(decodeText(readFileSync(config)), { integersAsBigInt: "asNeeded" });
   const reserveBytes = values["storage.reserve-space"] ?? RESERVE_BYTES;
-  return { pdPort, keyspaces, store, reserveBytes };
+  return { pdPort, keyspaces, tidb, tidbPort, store, reserveBytes };
 }
 
 /** The file for each of `stores` stores. The user's keys override the defaults. */

@@ -96,7 +96,7 @@ export class Omissions {
       slow &&
         `  Calls with a short deadline, down to ${Math.round(this.#shortestMs)} ms, got no ${slow}.`,
       this.#hasLongRawKeys
-        ? "  No split divided raw keys whose first eight bytes are equal. --faults split does."
+        ? "  No split divided raw keys whose first eight bytes are equal. To test scans and batches across such keys, run the command again with only --faults split."
         : "",
     ].filter((line) => line !== "");
     return lines.length === 0 ? [] : ["Left out, to stay within what the client hides:", ...lines];

@@ -28,7 +28,7 @@ import { cutCostMs } from "./acts/repeats.ts";
 import { CATALOG, type Choice, type Kind } from "./catalog.ts";
 import { choiceOf, type Fault, weightAt } from "./choices.ts";
 import type { Mix } from "./kinds.ts";
-import { remember } from "./traffic/bounded.ts";
+import { remember } from "../bounded.ts";
 import type { Overlaps } from "./traffic/overlaps.ts";
 import { sortsOf } from "./traffic/sorts.ts";
 import type { Position, Target } from "./traffic/targets.ts";

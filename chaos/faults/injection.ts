@@ -1,4 +1,5 @@
 /** The faults of one run, as the rest of `rutile chaos` sees them. */
+import type { Key } from "../../engine/base/bytes.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { Undecided } from "../cluster/locks.ts";
 import type { Intercept } from "../relay/exchange.ts";
@@ -38,8 +39,12 @@ export interface Injected {
   readonly coverage: Coverage;
   /** The requests that could have no fault, because the timeout was too near. */
   readonly lateRequests: number;
+  /** Whether a TiDB has used the cluster, even if the program has started it. */
+  readonly hasTidb: boolean;
 }
 
+const SQL_REMEDY =
+  "  To prevent this, read the rows that a decision depends on with SELECT … FOR UPDATE, or update a common row.";
 const MAX_LISTED = 30;
 const MAX_OTHERS = 5;
 /** A program counts as hung only after so long without a fault. Locks live for up to 20 s. */
@@ -66,7 +71,9 @@ export class Injection {
 
   /** The number of requests of the program that have reached a relay since `start`. */
   get requests(): number {
-    return this.#injector.traffic.calls + this.#streams - this.#streamsAtStart;
+    const { calls, housekeeping } = this.#injector.traffic;
+    // TiDB opens streams only for itself, as when it builds an index.
+    return calls + (housekeeping.isSeen ? 0 : this.#streams - this.#streamsAtStart);
   }
 
   get silence(): Silence {
@@ -107,6 +114,7 @@ export class Injection {
   }
 
   result(hasFailed: boolean): Injected {
+    const { tables, housekeeping } = this.#injector.traffic;
     const describe = (txn: Transaction): KeyLine => {
       const request = {
         kind: "commit",
@@ -114,8 +122,8 @@ export class Injection {
         tables: [],
         prefixBytes: txn.prefixBytes,
       } as const;
-      const text = `  ${describeTarget({ txn, request })}: ${fateOf(txn)}`;
-      return { text, keys: namedKeys({ txn, request }) };
+      const text = `  ${describeTarget({ txn, request, tables })}: ${fateOf(txn)}`;
+      return { text, keys: namedKeys({ txn, request, tables }) };
     };
     return {
       faults: this.#faults,
@@ -126,6 +134,7 @@ export class Injection {
       defects: hasFailed ? this.#injector.traffic.defects.describe() : [],
       coverage: this.#injector.traffic.tallies.coverage,
       lateRequests: this.#lateRequests,
+      hasTidb: housekeeping.isSeen,
     };
   }
 
@@ -139,10 +148,14 @@ export class Injection {
 
   #describeCycle(): readonly string[] {
     const keys: string[] = [];
-    const [heading, ...lines] = this.#injector.traffic.transactions.explain((key) => {
-      keys.push(keyText(key));
-      return keys.at(-1)!;
-    });
+    const { transactions, tables, housekeeping } = this.#injector.traffic;
+    const spell = (key: Key): string => {
+      const row = tables.rowOf(key);
+      if (row === undefined) keys.push(keyText(key));
+      return row ?? keys.at(-1)!;
+    };
+    const remedy = housekeeping.isSeen ? SQL_REMEDY : undefined;
+    const [heading, ...lines] = transactions.explain(spell, remedy);
     const withKeys = (text: string): KeyLine => ({
       text,
       keys: keys.filter((key) => text.includes(key)),

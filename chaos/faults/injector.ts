@@ -1,7 +1,8 @@
 /**
  * Sees every call that passes a relay. A call takes these steps:
  *
- * 1. It is named (`traffic/targets.ts`), unless it is the client's own (`traffic/own-calls.ts`).
+ * 1. It is named (`traffic/targets.ts`), unless it is the client's own (`traffic/own-calls.ts`)
+ *    or TiDB's (`tidb/housekeeping.ts`).
  * 2. If a cut matches it, it fails without reaching the store (`acts/cuts.ts`).
  * 3. If it is a new request of the program, a fault may be drawn for it (`draws.ts`).
  * 4. That fault acts (`acts/running.ts`), or the call is passed on.
@@ -11,6 +12,7 @@ import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { ResponseFields } from "../../sim/frontends/proptest/calls/requests.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { type Intercept, isSuccess, LOST, type Outcome } from "../relay/exchange.ts";
+import type { TablePage } from "../tidb/tables.ts";
 import type { Action } from "./acts/action.ts";
 import { Cut, Cuts } from "./acts/cuts.ts";
 import { ExpiredLocks } from "./acts/expired-locks.ts";
@@ -47,7 +49,9 @@ const TRANSACTIONAL: readonly TikvCall["method"][] = [
 ];
 
 export class Injector {
-  readonly traffic: Traffic = new Traffic();
+  readonly traffic: Traffic = new Traffic(
+    async (id) => (await this.#cluster.tidb?.page(`/db-table/${id}`)) as TablePage | undefined,
+  );
   readonly time: FaultTime = new FaultTime();
   readonly #cluster: Cluster;
   readonly #onActed: (acted: Acted) => void;
@@ -79,7 +83,11 @@ export class Injector {
 
   readonly intercept: Intercept = async (exchange) => {
     this.traffic.hasTransactions ||= TRANSACTIONAL.includes(exchange.call.method);
-    if (this.traffic.ownCalls.has(exchange) || this.#draw === undefined) return exchange.forward();
+    const { ownCalls, housekeeping } = this.traffic;
+    const isOwn = ownCalls.has(exchange) || housekeeping.has(exchange.call);
+    if (isOwn || this.#draw === undefined) return exchange.forward();
+    if (housekeeping.isSeen && (await housekeeping.isForSystemTables(exchange.call)))
+      return exchange.forward();
     this.traffic.calls += 1;
     const startMs = this.time.elapsedMs;
     const target = this.traffic.targets.of(exchange);

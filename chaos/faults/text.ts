@@ -1,18 +1,21 @@
 /** Keys, requests and the outcomes of commits, in the words of a report. */
 import type { Key } from "../../engine/base/bytes.ts";
+import { tableKeyText } from "../../engine/base/table-key-text.ts";
 import { printable } from "../../runtime/printable.ts";
 import { clientKeyText } from "../../sim/base/trace/key-text.ts";
-import { describeRequest, NAMED_KEYS } from "../../sim/frontends/proptest/calls/requests.ts";
+import { NAMED_KEYS } from "../../sim/frontends/proptest/calls/requests.ts";
 import { isRead, type Target } from "./traffic/targets.ts";
 import type { Transaction } from "./traffic/transactions.ts";
 
-type Described = Pick<Target, "request" | "txn">;
+type Described = Pick<Target, "request" | "txn" | "tables">;
 
 /** The whole key. `prefixes.ts` shortens the lines that contain it. */
-export const keyText = (key: Key): string => printable(clientKeyText(key));
+export const keyText = (key: Key): string => printable(tableKeyText(key) ?? clientKeyText(key));
 
-export const keyOf = ({ request }: Described, key: Key): string =>
-  keyText(key.slice(request.prefixBytes) as Key);
+export function keyOf({ request, tables }: Described, key: Key): string {
+  const own = key.slice(request.prefixBytes) as Key;
+  return tables.rowOf(own) ?? keyText(own);
+}
 
 /** A commit request may name only the primary key, but it stands for all. */
 const keysOf = ({ request, txn }: Described): readonly Key[] =>
@@ -20,7 +23,14 @@ const keysOf = ({ request, txn }: Described): readonly Key[] =>
 
 export function describeTarget(target: Described): string {
   const { request, txn } = target;
-  const text = printable(describeRequest({ ...request, keys: keysOf(target) }));
+  const keys = keysOf(target);
+  const named = keys.slice(0, NAMED_KEYS).map((key) => keyOf(target, key));
+  const others = keys.length > NAMED_KEYS ? ` and ${keys.length - NAMED_KEYS} more` : "";
+  const { kind } = request;
+  const text =
+    keys.length === 0
+      ? kind
+      : `${kind} ${kind === "scan" ? "from" : "of"} ${named.join(", ")}${others}`;
   // A deleted range ends just after its last key.
   const last = isRead(target) ? undefined : txn?.deletedRange?.end.replace(/\0$/, "");
   const range =
@@ -28,11 +38,15 @@ export function describeTarget(target: Described): string {
   return (txn ? `${txn.name}'s ` : "") + text + range;
 }
 
-/** The keys that `describeTarget` names. */
+/**
+ * The keys that `describeTarget` names, and that may be shortened. A row keeps its table's name.
+ */
 export const namedKeys = (target: Described): readonly string[] =>
   keysOf(target)
     .slice(0, NAMED_KEYS)
-    .map((key) => keyOf(target, key));
+    .map((key) => key.slice(target.request.prefixBytes) as Key)
+    .filter((key) => target.tables.tableOf(key) === undefined)
+    .map(keyText);
 
 /** `own` is what the fault says about itself. At a commit, the commit's fate is added. */
 export function describeEffect({ commits, txn }: Target, own: string): string {

@@ -6,8 +6,29 @@ import { userConfigDirectory } from "../../runtime/system.ts";
 
 export type Variables = Readonly<Record<string, string>>;
 
-/** `assignments` have the form `NAME=VALUE`. Each run replaces `{pd}` in the values. */
-export function variablesOf(assignments: readonly string[]): Variables {
+/** What takes the place of `{pd}`, `{tidb}` and `{tidb-port}` in a run's commands and variables. */
+export interface Addresses {
+  readonly pd: string;
+  readonly tidb?: string;
+  readonly "tidb-port"?: string;
+}
+
+const PD_VARIABLES = { RUTILE_PD: "{pd}", PD_ADDRS: "{pd}" };
+/** The `mysql` command reads the last two. */
+const TIDB_VARIABLES = {
+  RUTILE_TIDB: "{tidb}",
+  MYSQL_HOST: "127.0.0.1",
+  MYSQL_TCP_PORT: "{tidb-port}",
+};
+
+export const withAddresses = (text: string, addresses: Addresses): string =>
+  text.replaceAll(
+    /\{(pd|tidb|tidb-port)\}/g,
+    (whole, name: keyof Addresses) => addresses[name] ?? whole,
+  );
+
+/** `assignments` have the form `NAME=VALUE`. */
+export function variablesOf(assignments: readonly string[], hasTidb: boolean = false): Variables {
   const given = new Map(
     assignments.map((text) => {
       const at = text.indexOf("=");
@@ -16,7 +37,7 @@ export function variablesOf(assignments: readonly string[]): Variables {
   );
   // Without `-count`, `go test` answers from its cache. A later count of the user overrides this.
   const GOFLAGS = `-count=1 ${given.get("GOFLAGS") ?? usersGoFlags()}`.trim();
-  return { RUTILE_PD: "{pd}", PD_ADDRS: "{pd}", ...Object.fromEntries(given), GOFLAGS };
+  return { ...PD_VARIABLES, ...(hasTidb && TIDB_VARIABLES), ...Object.fromEntries(given), GOFLAGS };
 }
 
 /** The variable hides the flags that `go env -w` has stored, so those must be carried over. */

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { problemOf } from "../../runtime/problem.ts";
 import { awakeMs } from "../clock.ts";
 import { RunFailure } from "../failure.ts";
-import type { Variables } from "./environment.ts";
+import { type Addresses, type Variables, withAddresses } from "./environment.ts";
 import { groupsBelow, isGroupAlive, killHeirs, signalGroup } from "./leftovers.ts";
 import { OutputFile } from "./output.ts";
 import { blockingOption, openPipe, type Pipe } from "./pipe.ts";
@@ -19,8 +19,7 @@ export interface Launch {
   /** A program with its arguments, which no shell reads; or one line for the shell. */
   readonly command: readonly string[] | string;
   readonly variables: Variables;
-  /** Replaces `{pd}` in the command and the variables. */
-  readonly pd: string;
+  readonly addresses: Addresses;
   readonly outputMode: OutputMode;
   /**
    * Asked again and again, with the time since the command last printed, as far as that is known.
@@ -80,12 +79,12 @@ function start(
   output: OutputFile,
   directory: string,
 ): ChildProcess {
-  const { command, variables, pd, outputMode } = launch;
-  const withPd = (text: string): string => text.replaceAll("{pd}", pd);
+  const { command, variables, addresses, outputMode } = launch;
+  const filled = (text: string): string => withAddresses(text, addresses);
   const shell = typeof command === "string";
-  const [file = "", ...args] = (shell ? [command] : command).map(withPd);
+  const [file = "", ...args] = (shell ? [command] : command).map(filled);
   const env = { ...process.env };
-  for (const [name, value] of Object.entries(variables)) env[name] = withPd(value);
+  for (const [name, value] of Object.entries(variables)) env[name] = filled(value);
   const other = outputMode === "shown" ? "inherit" : "pipe";
   try {
     if (pipes.length > 0)

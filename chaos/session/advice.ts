@@ -3,19 +3,40 @@ import { ABSORBED, KINDS } from "../faults/kinds.ts";
 import type { Result } from "../run.ts";
 import type { Options } from "./options.ts";
 
+const PD_CAUSES = [
+  "It reads PD's address from neither RUTILE_PD nor PD_ADDRS. Use --env NAME={pd}.",
+  "It connects to a fixed port. Use --pd-port, as in --pd-port 2379.",
+  "It uses SQL. Use --tidb with the path of tidb-server.",
+];
+const ONLY_DDL = "It only changes schemas or reads system tables, which gets no faults.";
+const TIDB_CAUSES = [
+  "It does not read TiDB's address from RUTILE_TIDB. Use --env, as in --env 'DATABASE_URL=mysql://root@{tidb}/test'.",
+  "It connects to a fixed port. Use --tidb-port, as in --tidb-port 3306.",
+  "It logs in otherwise than as root without a password, or needs another database than test. Create those in --setup.",
+  ONLY_DDL,
+];
+const OWN_TIDB_CAUSES = [
+  "It starts a TiDB, but sends its statements elsewhere. With --tidb, the command starts TiDB and passes its address.",
+  ONLY_DDL,
+];
+
 const list = (heading: string, causes: readonly string[]): string =>
   [heading, ...causes.map((cause) => `  - ${cause}`)].join("\n");
 
-export const noRequestAdvice = ({ failure }: Result): string =>
-  list("no request of the program reached a store, so nothing was tested. Likely causes:", [
+export function noRequestAdvice({ tidb }: Options, { failure, hasTidb }: Result): string {
+  const isSql = tidb !== undefined || hasTidb;
+  const what = isSql
+    ? "no statement of the program read or wrote one of its tables"
+    : "no request of the program reached a store";
+  return list(`${what}, so nothing was tested. Likely causes:`, [
     ...(failure?.isTimeout === true
       ? ["It was still compiling. Build it first, or raise --timeout."]
       : []),
     ...(failure?.isTimeout === false ? ["It failed before its first request."] : []),
-    "It reads PD's address from neither RUTILE_PD nor PD_ADDRS. Use --env NAME={pd}.",
-    "It connects to a fixed port. Use --pd-port, as in --pd-port 2379.",
+    ...(tidb !== undefined ? TIDB_CAUSES : hasTidb ? OWN_TIDB_CAUSES : PD_CAUSES),
     "Its tests were skipped, use a mock, or were answered from a cache.",
   ]);
+}
 
 export const noFaultAdvice = ({ kinds }: Options): string =>
   list("no fault acted in any seed, so nothing was tested. Likely causes:", [

@@ -56,6 +56,8 @@ export function replayAdvice(options: Options, path: string): string {
     ["--replay", path],
     ["--timeout", String(timeoutMs / 1000)],
     ["--pd-port", pdPort?.toString()],
+    ["--tidb", options.tidb],
+    ["--tidb-port", options.tidbPort?.toString()],
     ["--config", config],
     ["--keyspace", keyspace?.join(",")],
     ...env.map((assignment) => ["--env", assignment] as const),

@@ -25,7 +25,7 @@ export async function replay(runner: Runner, schedule: Schedule, path: string): 
     terminal.say(headline(`replay ${i}`, result) + details + (details && "\n"));
     // The output of the run that saved the schedule stays, as that failure may be rare.
     if (isFirstFailure) keepOutput(runner, beside(out ?? path, ".replay.log"), result);
-    if (result.wasUnused) throw new RunFailure(noRequestAdvice(result));
+    if (result.wasUnused) throw new RunFailure(noRequestAdvice(options, result));
     for (const protection of result.protections) protections.add(protection);
     if (result.faults.length > 0) withFaults += 1;
     if (result.failure === undefined) continue;

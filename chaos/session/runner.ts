@@ -25,7 +25,8 @@ export class Runner {
     const settings = readSettings(options);
     this.options = options;
     this.terminal = terminal;
-    this.#subject = { program, setup, check, timeoutMs, settings, variables: variablesOf(env) };
+    const variables = variablesOf(env, settings.tidb !== undefined);
+    this.#subject = { program, setup, check, timeoutMs, settings, variables };
     const onlyProvidesCluster = kinds.length === 0 || program.length === 0;
     this.#outputMode = onlyProvidesCluster ? "shown" : verbose ? "both" : "kept";
     // The line of progress would overwrite output that does not end a line.

@@ -90,7 +90,7 @@ export class Search {
       runner.terminal.say(`  ${describeStall(failure.stall)[0]}`);
     const path = schedulePathOf(runner.options, seed);
     if (failure !== undefined) keepOutput(runner, beside(path, ".output.log"), result);
-    if (wasUnused) throw new RunFailure(noRequestAdvice(result));
+    if (wasUnused) throw new RunFailure(noRequestAdvice(runner.options, result));
     this.#summary.add(seed, result);
     if (failure === undefined) return;
     runner.hasFailed = true;

@@ -50,9 +50,10 @@ async function serve(runner: Runner, serving: { isOn: boolean }): Promise<number
     size: sizeFor(kinds),
     draw,
     onActed: (acted: Acted) => terminal.say(describeStart(acted)),
-    serve(pd) {
+    serve({ pd, tidb }) {
       const faults = draw ? `with the faults of seed ${seeds.first}` : "without faults";
-      terminal.say(`Serving at ${pd}, ${faults}. Ctrl-C stops.`);
+      const sql = tidb === undefined ? "" : ` and SQL at ${tidb}`;
+      terminal.say(`Serving at ${pd}${sql}, ${faults}. Ctrl-C stops.`);
       serving.isOn = true;
       return () => !serving.isOn;
     },

@@ -24,7 +24,7 @@ const DEFAULT_SEEDS: Seeds = { first: 1, last: 20 };
 const DEFAULT_TIMEOUT_SECONDS = 60;
 /** Each job has up to seven nodes and a block of ports. */
 const MAX_JOBS = 64;
-const TEXT_FLAGS = ["setup", "check", "out", "config"] as const;
+const TEXT_FLAGS = ["setup", "check", "out", "config", "tidb"] as const;
 /** The flags that mean nothing while the cluster only serves. */
 const PROGRAM_FLAGS = {
   seeds: "--seeds",
@@ -42,6 +42,8 @@ const GROUP_LINES = Object.entries(GROUPS).map(
 
 const HELP = `
 The program gets PD's address in RUTILE_PD and PD_ADDRS, and in place of {pd}.
+With --tidb it gets TiDB's in RUTILE_TIDB and in place of {tidb}, and the port
+alone in MYSQL_TCP_PORT and {tidb-port}. The user is root, and the database test.
 Without a program, the cluster serves until Ctrl-C.
 The status is 0 if all runs pass, 1 if the program or the check fails, and 2 if
 a run could not be made, no request arrived, or no fault acted.
@@ -55,6 +57,7 @@ A minus leaves a group or a kind out, as in: --faults all,-busy
 Examples:
   rutile chaos --faults absorbed --keep-going --pd-port 2379 -- go test ./...
   rutile chaos --jobs 4 --env 'STORE=tikv://{pd}' -- npm test
+  rutile chaos --tidb ./tidb-server --env 'DATABASE_URL=mysql://root@{tidb}/test' -- npm test
   rutile chaos --seed 7 --setup 'python load.py' --check 'python audit.py' -- python app.py {pd}`;
 
 export function addChaos(parent: Command): void {
@@ -62,7 +65,7 @@ export function addChaos(parent: Command): void {
   const replay = new Option("--replay <file>", "apply the saved faults of a failed run");
   parent
     .command("chaos")
-    .description("test a program that uses TiKV on real nodes, under seeded faults")
+    .description("test a program that uses TiKV or MySQL on real nodes, under seeded faults")
     .usage("[options] [-- program [arguments...]]")
     .argument("[program...]")
     .addOption(new Option("--seed <n>", "run one seed").argParser(whole(0)).conflicts("seeds"))
@@ -72,6 +75,8 @@ export function addChaos(parent: Command): void {
     .option("--jobs <n>", "run so many seeds at once (default: 1)", whole(1, MAX_JOBS))
     .option("--env <name=value>", "set a variable, in which {pd} is PD's address", assignmentsOf)
     .option("--pd-port <port>", "give PD this port on 127.0.0.1", whole(1, 65535))
+    .option("--tidb <path>", "also run this tidb-server, for a program that uses MySQL")
+    .option("--tidb-port <port>", "give TiDB this port on 127.0.0.1", whole(1, 65535))
     .option("--config <file>", "a TOML file with TiKV's keys, for the stores")
     .option("--keyspace <names>", "use API version 2, and create these keyspaces", namesOf)
     .option("--setup <command>", "a shell command that runs before the faults")
@@ -106,9 +111,22 @@ function usageProblem(program: readonly string[], flags: Flags): string | undefi
   const [, flag] = Object.entries(PROGRAM_FLAGS).find(([name]) => name in flags) ?? [];
   if (program.length === 0 && flag !== undefined)
     return `${flag} needs a program, as in: rutile chaos -- python app.py`;
-  if ((flags.jobs ?? 1) > 1 && flags.pdPort !== undefined)
-    return "--jobs cannot be used with --pd-port, because each run needs a port of its own. Leave out --jobs, or pass the address with --env NAME={pd}";
-  return undefined;
+  const fixed = flags.pdPort !== undefined ? "pd" : flags.tidbPort && "tidb";
+  if ((flags.jobs ?? 1) > 1 && fixed !== undefined)
+    return `--jobs cannot be used with --${fixed}-port, because each run needs a port of its own. Leave out --jobs, or pass the address with --env NAME={${fixed}}`;
+  return tidbProblem(program, flags);
+}
+
+function tidbProblem(program: readonly string[], flags: Flags): string | undefined {
+  const { tidb, tidbPort, pdPort, env = [], setup = "", check = "" } = flags;
+  if (tidbPort !== undefined && tidbPort === pdPort) return "--tidb-port and --pd-port must differ";
+  if (tidb !== undefined) return undefined;
+  // A shell's own variable is no placeholder.
+  const placeholder = /(?<!\$)\{tidb(?:-port)?\}/.exec(
+    [...program, ...env, setup, check].join(" "),
+  );
+  const user = tidbPort === undefined ? placeholder?.[0] : "--tidb-port";
+  return user && `${user} needs --tidb, with the path of tidb-server`;
 }
 
 function kindsOf(text: string, earlier: readonly Kind[] | undefined): readonly Kind[] {

@@ -6,13 +6,14 @@
 import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import type * as rpc from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { Exchange, Outcome } from "../../relay/exchange.ts";
-import { remember } from "../traffic/bounded.ts";
+import { remember } from "../../bounded.ts";
 
 /** The fields in which a response can name locks. */
 interface WithLocks {
   readonly error?: rpc.KeyError | string | undefined;
   readonly errors?: readonly rpc.KeyError[];
   readonly pairs?: readonly rpc.KvPair[];
+  readonly locked?: rpc.LockInfo | undefined;
   readonly lockInfo?: rpc.LockInfo | undefined;
 }
 
@@ -38,7 +39,7 @@ export class ExpiredLocks {
   }
 
   #shorten(response: WithLocks): object {
-    const { error, errors, pairs, lockInfo } = response;
+    const { error, errors, pairs, locked, lockInfo } = response;
     const isExpired = (lock: rpc.LockInfo | undefined): lock is rpc.LockInfo =>
       lock !== undefined && this.#expired.has(lock.lockVersion);
     const inError = (one: rpc.KeyError): rpc.KeyError =>
@@ -50,6 +51,7 @@ export class ExpiredLocks {
       ...(typeof error === "object" && { error: inError(error) }),
       ...(errors && { errors: errors.map(inError) }),
       ...(pairs && { pairs: pairs.map(inPair) }),
+      ...(isExpired(locked) && { locked: { ...locked, lockTtl: EXPIRED } }),
       ...(isExpired(lockInfo) && { lockTtl: EXPIRED, lockInfo: { ...lockInfo, lockTtl: EXPIRED } }),
     };
   }

@@ -47,6 +47,7 @@ const GO_GIVES_UP_MS = 40_000;
 const GO_HAS_GIVEN_UP_MS = 110_000;
 /** client-go marks its repeats, but builds these requests anew after each lookup of the region. */
 const GO_UNMARKED: readonly TikvCall["method"][] = [
+  "Coprocessor",
   "KvBatchGet",
   "KvScan",
   "RawBatchGet",
@@ -99,6 +100,8 @@ export const storeError: Policy = (target, { count }) => {
   if (count === 0) return AGAIN;
   const response: object = TIKV_SERVICE.methods[target.exchange.call.method].response.make();
   const text = "IO error (a fault of rutile chaos)";
+  if ("otherError" in response)
+    return last({ ok: true, response: { ...response, otherError: text } });
   const keyError = rpc.KeyError.make({ abort: text });
   if ("errors" in response)
     return last({ ok: true, response: { ...response, errors: [keyError] } });

@@ -15,7 +15,6 @@ export interface Silence {
 
 /** The reads that `isRead` leaves out. */
 const OTHER_READS: readonly TikvCall["method"][] = [
-  "Coprocessor",
   "KvPessimisticLock",
   "RawBatchScan",
   "RawChecksum",

@@ -1,6 +1,6 @@
 /** Estimates which requests are a program's retries after a fault, so that those can succeed. */
 import { RECOVERY } from "../../../sim/frontends/proptest/calls/rates.ts";
-import { remember } from "./bounded.ts";
+import { remember } from "../../bounded.ts";
 import { isWrite, type Target } from "./targets.ts";
 
 export class Retries {

@@ -26,14 +26,21 @@ export const shapeOf = (text: string): string =>
     .replaceAll(/[A-Za-z\d]+/g, maskWord)
     .replaceAll(/[^ -~]+/g, "?");
 
+/** All rows of a table are one sort, and so are all entries of an index. */
+export function shapeOfKey({ request, tables }: Target, key: Key): string {
+  const own = key.slice(request.prefixBytes) as Key;
+  return tables.sourceOf(own) ?? shapeOf(own);
+}
+
 /** Each word comes with the characters before it. What follows the last word stays with that. */
 export const wordsOf = (shape: string): readonly string[] =>
   shape.match(/[^A-Za-z]*[A-Za-z]+(?:[^A-Za-z]+$)?/g) ?? [shape];
 
 /** The shapes of the keys that a request is about. A commit is about all of its transaction's. */
-function shapesOf({ request, txn, commits }: Target): readonly string[] {
+function shapesOf(target: Target): readonly string[] {
+  const { request, txn, commits } = target;
   const keys = commits && txn!.writes.size > 0 ? [...txn!.writes] : request.keys;
-  return shapesOfKeys(keys, request.prefixBytes);
+  return shapesOfKeys(target, keys);
 }
 
 /**
@@ -54,7 +61,7 @@ export function sortsOf(
   const reads = txn?.reads.map(({ start }) => start) ?? [];
   const sizes = [request.keys.length, txn?.writes.size ?? 0, reads.length].map(magnitudeOf);
   const outline = [method, ...sizes, txn?.hasDeleted, isConcurrent, isKnownKey].join();
-  const keys = `${outline} ${shapes.join()} ${shapesOfKeys(reads, request.prefixBytes).join()}`;
+  const keys = `${outline} ${shapes.join()} ${shapesOfKeys(target, reads).join()}`;
   const value = txn?.firstValue ?? valueOf(exchange.call.request);
   return [[outline], ...byWords, [keys], [`${method} ${shapeOf(value)}`]];
 }
@@ -69,10 +76,10 @@ export function valueOf(request: object): string {
 /** Tells none, one, two and a few apart, but not ten from eleven. */
 const magnitudeOf = (count: number): number => Math.ceil(Math.log2(1 + count));
 
-function shapesOfKeys(keys: readonly Key[], prefixBytes = 0): readonly string[] {
+function shapesOfKeys(target: Target, keys: readonly Key[]): readonly string[] {
   const shapes = keys
     .slice(0, MAX_KEYS)
-    .map((key) => shapeOf(key.slice(prefixBytes)))
+    .map((key) => shapeOfKey(target, key))
     .map((shape) => shape.slice(0, END_BYTES) + shape.slice(END_BYTES).slice(-END_BYTES));
   return shapes.length === 0 ? [""] : [...new Set(shapes)].sort();
 }

@@ -1,9 +1,10 @@
 /** Counts the requests of one run for its coverage. */
+import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import { type Coverage, MAX_SORTS, type Operation, type Tally } from "./coverage.ts";
-import { remember } from "./bounded.ts";
+import { remember } from "../../bounded.ts";
 import { traceOf } from "./own-calls.ts";
-import { shapeOf } from "./sorts.ts";
+import { shapeOfKey } from "./sorts.ts";
 import { isRead, type Target } from "./targets.ts";
 
 /** Mutable. What has become of one commit, write or read. */
@@ -17,7 +18,6 @@ type Counts = { -readonly [Name in keyof Tally]: number };
 
 /** A program's calls that no fault is aimed at. */
 const IMMUNE: readonly TikvCall["method"][] = [
-  "Coprocessor",
   "KvBufferBatchGet",
   "KvDeleteRange",
   "KvFlush",
@@ -45,12 +45,12 @@ export class Tallies {
     const owner = ownerOf(target);
     const fate = this.#fates.get(owner) ?? this.#repeated(target) ?? this.#begin(target);
     this.#fates.set(owner, fate);
-    const { kind, keys, prefixBytes } = target.request;
+    const { kind, keys } = target.request;
     // A commit request repeats the keys of the prewrites, and those that were only locked.
     if (kind === "commit" && fate.sorts.size > 0) return;
     const name = kind === "scan" ? "scan from" : `${operationOf(target)} of`;
-    for (const key of keys.length === 0 ? [""] : keys) {
-      const sort = `${name} ${shapeOf(key.slice(prefixBytes)) || "no key"}`;
+    for (const key of keys.length === 0 ? [EMPTY_KEY] : keys) {
+      const sort = `${name} ${shapeOfKey(target, key) || "no key"}`;
       if (this.#noteSort(sort, fate.isFaulted)) fate.sorts.add(sort);
     }
   }

@@ -1,11 +1,15 @@
 /** Names the calls that pass a relay, and tells the program's requests from their repeats. */
 import { createHash } from "node:crypto";
-import type { Key } from "../../../engine/base/bytes.ts";
+import { EMPTY_KEY, type Key } from "../../../engine/base/bytes.ts";
+import { crc32 } from "../../../engine/base/checksum.ts";
+import { PREFIX_BYTES } from "../../../engine/base/keyspace.ts";
 import * as rpc from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import * as requests from "../../../sim/frontends/proptest/calls/requests.ts";
 import type { Exchange } from "../../relay/exchange.ts";
-import { MAX_ENTRIES, remember } from "./bounded.ts";
+import { MAX_ENTRIES, remember } from "../../bounded.ts";
+import type { Tables } from "../../tidb/tables.ts";
+import { shapeOf } from "./sorts.ts";
 import type { Transaction, Transactions } from "./transactions.ts";
 
 /** A call that has reached a relay. */
@@ -13,6 +17,7 @@ export interface Target {
   readonly exchange: Exchange;
   readonly request: requests.Request;
   readonly txn: Transaction | undefined;
+  readonly tables: Tables;
   /** Equal for a request and its repeats. */
   readonly identity: string;
   /** Whether a transaction commits by this request. */
@@ -50,6 +55,7 @@ export const contextOf = ({ exchange }: Target): rpc.Context | undefined =>
 
 export class Targets {
   readonly #transactions: Transactions;
+  readonly #tables: Tables;
   /** The identities of the transactions' latest requests. */
   readonly #seen = new Map<string, true>();
   /** By site, the number of its requests. */
@@ -57,20 +63,22 @@ export class Targets {
   /** By site and key, the number of the requests that no fault has failed. */
   readonly #keyNumbers = new Map<string, number>();
 
-  constructor(transactions: Transactions) {
+  constructor(transactions: Transactions, tables: Tables) {
+    this.#tables = tables;
     this.#transactions = transactions;
   }
 
   of(exchange: Exchange): Target {
     const { call } = exchange;
-    const request = requests.requestOf(call) ?? OTHER;
+    const request = requests.requestOf(call) ?? queryOf(call) ?? OTHER;
     const txn = this.#transactions.of(call);
     const { kind, keys, checksum } = request;
     const text = `${call.method} ${txn?.startTs} ${checksum} ${keys.join()}`;
     const identity = text.length > 200 ? createHash("sha256").update(text).digest("base64") : text;
     const isPrimary = kind === "commit" && keys.some((key) => key === txn?.primary);
     const commits = txn?.commitsByPrewrite === true ? kind === "prewrite" : isPrimary;
-    return { exchange, request, txn, identity, commits, lockedKeys: lockedKeysOf(call) };
+    const [tables, lockedKeys] = [this.#tables, lockedKeysOf(call)];
+    return { exchange, request, txn, tables, identity, commits, lockedKeys };
   }
 
   /** Counts a request of the program. Undefined for a repeat, or if nothing depends on it. */
@@ -79,12 +87,14 @@ export class Targets {
     if (!isAwaited(target) || this.#seen.has(identity)) return undefined;
     // The repeat of a raw request cannot be told from a new one.
     if (txn !== undefined) remember(this.#seen, identity, true);
-    const named = requests.maskedSiteOf(request) ?? requests.siteOf(request);
+    const keys = request.keys.map((one) => one.slice(request.prefixBytes) as Key);
+    const named = this.#siteOf(request, keys);
     const hasRoom = this.#numbers.has(named) || this.#numbers.size < MAX_ENTRIES;
     const site = hasRoom ? named : request.kind;
     const number = (this.#numbers.get(site) ?? 0) + 1;
     this.#numbers.set(site, number);
-    const key = request.keys[0]?.slice(request.prefixBytes).slice(0, MAX_KEY_BYTES) ?? "";
+    const [first = EMPTY_KEY] = keys;
+    const key = (this.#tables.rowOf(first) ?? first).slice(0, MAX_KEY_BYTES);
     const keyNumber = (this.#keyNumbers.get(`${site} ${key}`) ?? 0) + 1;
     remember(this.#keyNumbers, `${site} ${key}`, keyNumber);
     return { site, number, key, keyNumber };
@@ -95,6 +105,29 @@ export class Targets {
     const keyNumber = this.#keyNumbers.get(`${site} ${key}`);
     if (keyNumber !== undefined) this.#keyNumbers.set(`${site} ${key}`, keyNumber - 1);
   }
+
+  /** A table's id differs between runs, and so do the digits in a name that a suite makes up. */
+  #siteOf(request: requests.Request, keys: readonly Key[]): string {
+    const names = new Set(keys.flatMap((key) => this.#tables.tableOf(key) ?? []));
+    if (names.size === 0) return requests.maskedSiteOf(request) ?? requests.siteOf(request);
+    const tables = new Set([...names].map(shapeOf).sort());
+    return requests.siteOf({ kind: request.kind, tables: [...tables] });
+  }
+}
+
+/** A request to the coprocessor is a scan, whose keys are the starts of its ranges. */
+function queryOf(call: TikvCall): requests.Request | undefined {
+  if (call.method !== "Coprocessor" || call.request.ranges.length === 0) return undefined;
+  const { context, ranges, data } = call.request;
+  return {
+    kind: "scan",
+    keys: ranges.map(({ start }) => start),
+    prefixBytes: context?.apiVersion === rpc.APIVersion.V2 ? PREFIX_BYTES : 0,
+    range: { start: ranges[0]!.start, end: ranges.at(-1)!.end },
+    // Two queries of a transaction can have the same ranges.
+    checksum: crc32(data, 0, data.length),
+    tables: [],
+  };
 }
 
 function lockedKeysOf(call: TikvCall): readonly Key[] {

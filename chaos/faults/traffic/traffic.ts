@@ -1,4 +1,6 @@
 /** All that the relays have learned about the program from its requests. */
+import { Housekeeping } from "../../tidb/housekeeping.ts";
+import { type ReadTable, Tables } from "../../tidb/tables.ts";
 import { Defects } from "../defects.ts";
 import { Activity } from "./activity.ts";
 import { OwnCalls } from "./own-calls.ts";
@@ -10,7 +12,9 @@ import { Transactions } from "./transactions.ts";
 
 export class Traffic {
   readonly transactions: Transactions = new Transactions();
-  readonly targets: Targets = new Targets(this.transactions);
+  readonly tables: Tables;
+  readonly targets: Targets;
+  readonly housekeeping: Housekeeping;
   readonly retries: Retries = new Retries();
   readonly overlaps: Overlaps = new Overlaps();
   readonly tallies: Tallies = new Tallies();
@@ -21,6 +25,12 @@ export class Traffic {
   calls = 0;
   /** Whether the program or its setup has made a transaction. */
   hasTransactions = false;
+
+  constructor(readTable: ReadTable) {
+    this.tables = new Tables(readTable);
+    this.targets = new Targets(this.transactions, this.tables);
+    this.housekeeping = new Housekeeping(this.tables);
+  }
 
   /** Counts a new request of the program, which `overlaps.end` must follow. Else undefined. */
   begin(target: Target): Position | undefined {

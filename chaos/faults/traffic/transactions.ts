@@ -12,7 +12,7 @@ import {
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import type { Request } from "../../../sim/frontends/proptest/calls/requests.ts";
 import * as graphs from "../../../proptest/report/dependencies.ts";
-import { remember } from "./bounded.ts";
+import { remember } from "../../bounded.ts";
 import { valueOf } from "./sorts.ts";
 
 /** Mutable. */
@@ -56,6 +56,8 @@ const ABOUT_OTHERS = new Set<TikvCall["method"]>([
   "KvCheckTxnStatus",
   "KvCheckSecondaryLocks",
 ]);
+const KEY_REMEDY =
+  "  To prevent this, lock the keys that a decision depends on, or write a common key.";
 const MAX_COMMITTED = 500;
 /** Further reads and writes of a transaction are not recorded. */
 const MAX_KEYS = 64;
@@ -71,7 +73,10 @@ export class Transactions {
     if (checked) checked.wasChecked = true;
     if (ABOUT_OTHERS.has(call.method)) return undefined;
     const fields = call.request as { startVersion?: bigint; version?: bigint; context?: Context };
-    const startTs = fields.startVersion ?? fields.version;
+    const startTs =
+      call.method === "Coprocessor"
+        ? call.request.startTs
+        : (fields.startVersion ?? fields.version);
     if (typeof startTs !== "bigint" || startTs === MAX_TIMESTAMP) return undefined;
     const txn = this.#recent.get(startTs) ?? this.#begin(startTs, fields.context);
     if (call.method === "KVPessimisticRollback" && txn.wasChecked === true) return undefined;
@@ -108,7 +113,7 @@ export class Transactions {
   }
 
   /** The lines that describe the shortest cycle among the last commits, or none. */
-  explain(keyText: (key: Key) => string): readonly string[] {
+  explain(keyText: (key: Key) => string, remedy: string = KEY_REMEDY): readonly string[] {
     const all = [...this.#committed.values()];
     const graph: graphs.Graph<Transaction> = new Map(all.map((one) => [one, new Map()]));
     const readers = all.map(readerOf);
@@ -122,10 +127,7 @@ export class Transactions {
     if (cycle === undefined) return [];
     const withoutPrefix = (key: Key): string => keyText(key.slice(all[0]!.prefixBytes) as Key);
     const hasWritten = ({ writes }: Transaction, key: Key): boolean => writes.has(key);
-    return [
-      ...graphs.explainCycle(cycle, ({ name }) => name, withoutPrefix, hasWritten),
-      "  To prevent this, lock the keys that a decision depends on, or write a common key.",
-    ];
+    return [...graphs.explainCycle(cycle, ({ name }) => name, withoutPrefix, hasWritten), remedy];
   }
 
   #begin(startTs: bigint, context: Context | undefined): Transaction {
@@ -148,9 +150,10 @@ export class Transactions {
   }
 }
 
-/** The keys that a read has certainly covered. */
+/** The keys that a read has covered. A query with a `LIMIT` may have read only a part of them. */
 function rangesOf(call: TikvCall, { kind, keys, range }: Request, response: unknown): KeyRange[] {
   if (kind === "read") return keys.map((key) => ({ start: key, end: keyAfter(key) }));
+  if (call.method === "Coprocessor") return [...call.request.ranges];
   if (call.method !== "KvScan") return [];
   const { pairs, hasMore } = response as ScanResponse;
   const last = pairs.at(-1)?.key;
@@ -178,11 +181,15 @@ function addDependencies(
 ): void {
   const add = (edge: graphs.Dependency<Transaction>): void => graphs.addDependency(graph, edge);
   for (const key of from.writes) {
+    const isMissed = from.commitTs! > to.startTs;
     if (to.writes.has(key)) {
-      if (from.commitTs! < to.commitTs!) add({ type: "write-write", from, to, key });
+      if (from.commitTs! >= to.commitTs!) continue;
+      add({ type: "write-write", from, to, key });
+      // A pessimistic transaction may overwrite a value that its snapshot did not show.
+      if (isMissed && hasRead(key)) add({ type: "read-write", from: to, to: from, key });
     } else if (hasRead(key)) {
-      if (from.commitTs! <= to.startTs) add({ type: "write-read", from, to, key });
-      else add({ type: "read-write", from: to, to: from, key });
+      if (isMissed) add({ type: "read-write", from: to, to: from, key });
+      else add({ type: "write-read", from, to, key });
     }
   }
 }

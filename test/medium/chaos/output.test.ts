@@ -18,7 +18,13 @@ async function outputOf(
 ): Promise<string> {
   needsLinux("/proc");
   const workspace = new Workspace();
-  const launch = { command, variables, pd: "", outputMode, mustEnd: () => undefined };
+  const launch = {
+    command,
+    variables,
+    addresses: { pd: "" },
+    outputMode,
+    mustEnd: () => undefined,
+  };
   const { problem, output } = await runProgram(workspace, launch).finally(() => workspace.clear());
   assert.is(problem, undefined, output.toString());
   return output.toString();

@@ -33,6 +33,7 @@ const passed = (...kinds: Kind[]): Result => ({
   anomaly: [],
   defects: [],
   lateRequests: 0,
+  hasTidb: false,
   coverage: NO_COVERAGE,
   outputs: new Map([["program", Buffer.from(`first line\n${"later line\n".repeat(5000)}`)]]),
   protections: new Set(),

@@ -10,8 +10,7 @@ import { choiceOf, type Fault } from "../../../chaos/faults/choices.ts";
 import type { Operation, Tally } from "../../../chaos/faults/traffic/coverage.ts";
 import type { Draw } from "../../../chaos/faults/draws.ts";
 import { Injector } from "../../../chaos/faults/injector.ts";
-import { Targets } from "../../../chaos/faults/traffic/targets.ts";
-import { Transactions } from "../../../chaos/faults/traffic/transactions.ts";
+import { Traffic } from "../../../chaos/faults/traffic/traffic.ts";
 import { Workspace } from "../../../chaos/processes/workspace.ts";
 import { type Intercept, LOST } from "../../../chaos/relay/exchange.ts";
 import { type Call, type Tested, testedClients } from "../../rig/tikv-clients/callers.ts";
@@ -64,7 +63,7 @@ const draw: Draw = ({ site, number, target }) => {
 
 /** A key that begins with `real` has an outage that never ends. */
 const interceptOf =
-  (injector: Injector, targets = new Targets(new Transactions())): Intercept =>
+  (injector: Injector, targets = new Traffic(async () => undefined).targets): Intercept =>
   async (exchange) => {
     const { request, txn, commits } = targets.of(exchange);
     if (txn !== undefined && cutOff.has(txn)) return LOST;

@@ -95,8 +95,10 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
     layers: [
       "failure.ts",
       "clock.ts",
+      "bounded.ts",
       "processes/",
       "relay/",
+      "tidb/",
       "cluster/",
       "faults/",
       "schedule.ts",
