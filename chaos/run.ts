@@ -15,6 +15,7 @@ import { type FailedTest, failedTests } from "./processes/failed-tests.ts";
 import { lastLines } from "./processes/output.ts";
 import { type Launch, type OutputMode, runProgram } from "./processes/program.ts";
 import { Workspace } from "./processes/workspace.ts";
+import type { Bootstrap } from "./tidb/bootstrap.ts";
 
 /** What all runs of one command have in common. */
 export interface Subject {
@@ -25,6 +26,8 @@ export interface Subject {
   readonly timeoutMs: number;
   readonly variables: Variables;
   readonly settings: Settings;
+  /** Without it, TiDB creates its system tables in each run. */
+  readonly bootstrap?: Bootstrap | undefined;
 }
 
 export interface Plan {
@@ -145,7 +148,9 @@ export class Run {
     const { tidb } = this.#subject.settings;
     if (tidb === undefined) return;
     this.#stage = "starting TiDB";
-    await this.#cluster.startTidb(tidb);
+    const { bootstrap } = this.#subject;
+    const start = (): Promise<void> => this.#cluster.startTidb(tidb);
+    await (bootstrap === undefined ? start() : bootstrap.around(this.#cluster.pd, start));
   }
 
   async #setUp(): Promise<void> {

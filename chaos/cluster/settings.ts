@@ -78,6 +78,9 @@ export function storeConfig({ store, keyspaces, reserveBytes }: Settings, stores
   return stringify({ ...parse(memorySetting(stores)), ...store, storage });
 }
 
+export const hasKeyspaces = ({ keyspaces, store }: Settings): boolean =>
+  keyspaces !== undefined || (store["storage"] as TomlTable | undefined)?.["api-version"] === 2;
+
 export const memberConfig = ({ keyspaces }: Settings): string =>
   keyspaces === undefined ? "" : stringify({ keyspace: { "pre-alloc": [...keyspaces] } });
 

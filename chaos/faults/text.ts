@@ -4,7 +4,7 @@ import { tableKeyText } from "../../engine/base/table-key-text.ts";
 import { printable } from "../../runtime/printable.ts";
 import { clientKeyText } from "../../sim/base/trace/key-text.ts";
 import { NAMED_KEYS } from "../../sim/frontends/proptest/calls/requests.ts";
-import { isRead, type Target } from "./traffic/targets.ts";
+import { isRead, shownKeys, type Target } from "./traffic/targets.ts";
 import type { Transaction } from "./traffic/transactions.ts";
 
 type Described = Pick<Target, "request" | "txn" | "tables">;
@@ -18,8 +18,10 @@ export function keyOf({ request, tables }: Described, key: Key): string {
 }
 
 /** A commit request may name only the primary key, but it stands for all. */
-const keysOf = ({ request, txn }: Described): readonly Key[] =>
-  request.kind === "commit" && txn?.writes.size ? [...txn.writes] : request.keys;
+function keysOf(target: Described): readonly Key[] {
+  const { request, txn } = target;
+  return request.kind === "commit" && txn?.writes.size ? [...txn.writes] : shownKeys(target);
+}
 
 export function describeTarget(target: Described): string {
   const { request, txn } = target;

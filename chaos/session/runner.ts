@@ -1,12 +1,13 @@
 /** Makes the runs of one command, and shows those in progress. */
 import type { Size } from "../cluster/cluster.ts";
-import { readSettings } from "../cluster/settings.ts";
+import { hasKeyspaces, readSettings } from "../cluster/settings.ts";
 import { RunFailure } from "../failure.ts";
 import type { Acted, Draw } from "../faults/injection.ts";
 import { variablesOf } from "../processes/environment.ts";
 import type { OutputMode } from "../processes/program.ts";
 import { describeProgress, describeStart, explanation, seconds } from "../report.ts";
 import { type Plan, type Result, Run, type Subject } from "../run.ts";
+import { Bootstrap } from "../tidb/bootstrap.ts";
 import type { Options } from "./options.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -26,7 +27,9 @@ export class Runner {
     this.options = options;
     this.terminal = terminal;
     const variables = variablesOf(env, settings.tidb !== undefined);
-    this.#subject = { program, setup, check, timeoutMs, settings, variables };
+    // With API version 2, TiDB's keys lie outside all keyspaces, where no client can copy them.
+    const bootstrap = hasKeyspaces(settings) ? undefined : new Bootstrap();
+    this.#subject = { program, setup, check, timeoutMs, settings, variables, bootstrap };
     const onlyProvidesCluster = kinds.length === 0 || program.length === 0;
     this.#outputMode = onlyProvidesCluster ? "shown" : verbose ? "both" : "kept";
     // The line of progress would overwrite output that does not end a line.

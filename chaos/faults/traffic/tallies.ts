@@ -5,7 +5,7 @@ import { type Coverage, MAX_SORTS, type Operation, type Tally } from "./coverage
 import { remember } from "../../bounded.ts";
 import { traceOf } from "./own-calls.ts";
 import { shapeOfKey } from "./sorts.ts";
-import { isRead, type Target } from "./targets.ts";
+import { isRead, shownKeys, type Target } from "./targets.ts";
 
 /** Mutable. What has become of one commit, write or read. */
 interface Fate {
@@ -45,7 +45,7 @@ export class Tallies {
     const owner = ownerOf(target);
     const fate = this.#fates.get(owner) ?? this.#repeated(target) ?? this.#begin(target);
     this.#fates.set(owner, fate);
-    const { kind, keys } = target.request;
+    const [{ kind }, keys] = [target.request, shownKeys(target)];
     // A commit request repeats the keys of the prewrites, and those that were only locked.
     if (kind === "commit" && fate.sorts.size > 0) return;
     const name = kind === "scan" ? "scan from" : `${operationOf(target)} of`;

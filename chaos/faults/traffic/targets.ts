@@ -50,6 +50,13 @@ export const isWrite = ({ request, commits }: Target): boolean =>
 export const isAwaited = ({ request, commits }: Target): boolean =>
   request.kind !== "status check" && (request.kind !== "commit" || commits);
 
+/** The keys by which a report names a request. A prewrite may have only keys that it has locked. */
+export const shownKeys = ({
+  request,
+  lockedKeys = [],
+}: Pick<Target, "request"> & Partial<Pick<Target, "lockedKeys">>): readonly Key[] =>
+  request.keys.length > 0 ? request.keys : lockedKeys;
+
 export const contextOf = ({ exchange }: Target): rpc.Context | undefined =>
   (exchange.call.request as { readonly context?: rpc.Context }).context;
 
