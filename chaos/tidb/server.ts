@@ -21,6 +21,7 @@ import { HOST } from "../relay/relay.ts";
 const LOG_WITHIN_MS = 20_000;
 const HTTP_CALL = { tls: undefined, timeoutMs: 5000, maxBytes: 64 << 20 };
 const LOGGED_ERRORS = 3;
+const SAID_LINES = 8;
 const MAX_LINE = 400;
 const WRONG_PATH = "Check that --tidb names the program tidb-server.";
 
@@ -89,8 +90,12 @@ export class TidbServer {
   #describeEnd(ended: string): string {
     // The supervisor's own status says nothing.
     const said = ended.replace(/^exited with status 1: /, "").replace(`; see ${this.#log}`, "");
+    const last = said
+      .split("\n")
+      .slice(-SAID_LINES)
+      .map((line) => `  ${line}`);
     const what = this.#hasServed ? "TiDB ended during the run" : "TiDB did not start";
     const advice = this.#hasServed || existsSync(this.#log) ? this.lastErrors : [WRONG_PATH];
-    return [`${what}, so the run says nothing about the program:`, said, ...advice].join("\n");
+    return [`${what}, so the run says nothing about the program:`, ...last, ...advice].join("\n");
   }
 }

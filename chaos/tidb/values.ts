@@ -46,6 +46,8 @@ export function handleValues(handle: Key, { name, type }: Column): readonly stri
 
 /** Such as `id=7`, for as many columns as the key has whole values. */
 export function datumValues(datums: Key, columns: readonly Column[]): readonly string[] {
+  // A scan from the start begins with a bare NULL, which no row or entry has.
+  if (datums === "\0") return [];
   const bytes = keyToBytes(datums);
   const values: string[] = [];
   let at = 0;

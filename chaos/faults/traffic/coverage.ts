@@ -79,7 +79,9 @@ function describeSorts({ sorts, hasMoreSorts }: Coverage): readonly string[] {
   // Numbers and ids can name tables too, so the user must see what was taken for one sort.
   if (spared.length === 0)
     return [
-      "Every sort of request met a fault. Keys that differ only in ids (#) or bytes (?) are one sort:",
+      all.some(({ name }) => /[#?]/.test(name))
+        ? "Every sort of request met a fault. Keys that differ only in ids (#) or bytes (?) are one sort:"
+        : "Every sort of request met a fault:",
       ...listed(all.map(({ name }) => [name, ""])),
     ];
   return [

@@ -94,14 +94,14 @@ export class Targets {
     if (!isAwaited(target) || this.#seen.has(identity)) return undefined;
     // The repeat of a raw request cannot be told from a new one.
     if (txn !== undefined) remember(this.#seen, identity, true);
-    const keys = request.keys.map((one) => one.slice(request.prefixBytes) as Key);
+    const keys = shownKeys(target).map((one) => one.slice(request.prefixBytes) as Key);
     const named = this.#siteOf(request, keys);
     const hasRoom = this.#numbers.has(named) || this.#numbers.size < MAX_ENTRIES;
     const site = hasRoom ? named : request.kind;
     const number = (this.#numbers.get(site) ?? 0) + 1;
     this.#numbers.set(site, number);
-    const [first = EMPTY_KEY] = keys;
-    const key = (this.#tables.rowOf(first) ?? first).slice(0, MAX_KEY_BYTES);
+    const first = request.keys[0]?.slice(request.prefixBytes) ?? "";
+    const key = (this.#tables.rowOf(keys[0] ?? EMPTY_KEY) ?? first).slice(0, MAX_KEY_BYTES);
     const keyNumber = (this.#keyNumbers.get(`${site} ${key}`) ?? 0) + 1;
     remember(this.#keyNumbers, `${site} ${key}`, keyNumber);
     return { site, number, key, keyNumber };

@@ -96,6 +96,45 @@ test("a run that cannot be made has status 2", async () => {
   assert.is(said, "error: the setup exited with status 3\nwhy\n");
 });
 
+/** Returns the path of a program that stands for `tidb-server`. `flag` reads its command line. */
+function mockTidb(body: string): string {
+  const path = join(folder, "tidb-server");
+  const flag = `(name) => process.argv.find((one) => one.startsWith(\`-\${name}=\`)).split("=")[1]`;
+  const head = `#!${process.execPath}\nconst fs = require("node:fs"), flag = ${flag};`;
+  writeFileSync(path, `${head}\n${body}`, { mode: 0o755 });
+  return path;
+}
+
+const SERVING = `require("node:http")
+  .createServer(({ url }, reply) => (url === "/end" ? process.exit(3) : reply.end("{}")))
+  .listen(flag("status"), flag("status-host"));
+  fs.writeFileSync(process.env.TMPDIR + "/../seen", [flag("status"), flag("host"), flag("P"), fs.readFileSync(flag("config"))].join("\\n"));`;
+
+test("with --tidb the commands get the address of a TiDB on loopback without telemetry", async () => {
+  const line = "echo $RUTILE_TIDB $MYSQL_HOST:$MYSQL_TCP_PORT $URL {tidb-port}";
+  const flags = ["--tidb", mockTidb(SERVING), "--env", "URL=mysql://{tidb}", "--setup", line];
+  const said = await chaos(0, ...flags, "--faults", "none", "true");
+  const [, host, port, setting] = readFileSync(join(folder, "seen"), "utf8").split("\n");
+  assert.equal([host, setting], ["127.0.0.1", "enable-telemetry = false"]);
+  const address = `${host}:${port}`;
+  assert.ok(said.startsWith(`${address} ${address} mysql://${address} ${port}\n`), said);
+});
+
+test("a TiDB that is missing, fails to start or ends is not the program's failure", async () => {
+  assert.match(await chaos(2, "--tidb", "missing", "true"), /cannot run .*missing.*tidb-server\n$/);
+  assert.match(await chaos(2, "--env", "A={tidb}", "true"), "{tidb} needs --tidb");
+  assert.match(
+    await chaos(2, "--tidb", mockTidb(""), "false"),
+    /did not start[^]*Check that --tidb/,
+  );
+  const fatal = `fs.writeFileSync(flag("log-file"), "[now] [FATAL] why\\n"); process.exit(1);`;
+  assert.match(await chaos(2, "--tidb", mockTidb(fatal), "false"), /did not start[^]*FATAL\] why/);
+  const end = `fetch("http://127.0.0.1:" + parseInt(fs.readFileSync("seen")) + "/end")`;
+  const flags = ["--tidb", mockTidb(SERVING), "--faults", "none"];
+  const said = await chaos(2, ...flags, "--", process.execPath, "-e", end);
+  assert.match(said, /error: TiDB ended during the run.*\n.*ended with status 3\n/);
+});
+
 test("wrong options are refused before a cluster starts", async () => {
   const fixed = ["--pd-port", "2379", "--jobs", "2", "true"];
   assert.match(await chaos(2, ...fixed), /--jobs cannot be used with --pd-port/);
