@@ -17,7 +17,7 @@ export class Bootstrap {
     try {
       if (pairs !== undefined)
         await client.transaction(async (txn) => {
-          for (const { key, value } of pairs) txn.put(key, value);
+          for (const { key, value } of pairs) await txn.put(key, value);
         });
       await start();
       this.#pairs ??= await Array.fromAsync(client.scan());

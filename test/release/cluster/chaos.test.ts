@@ -108,7 +108,8 @@ function mockTidb(body: string): string {
 const SERVING = `require("node:http")
   .createServer(({ url }, reply) => (url === "/end" ? process.exit(3) : reply.end("{}")))
   .listen(flag("status"), flag("status-host"));
-  fs.writeFileSync(process.env.TMPDIR + "/../seen", [flag("status"), flag("host"), flag("P"), fs.readFileSync(flag("config"))].join("\\n"));`;
+  const seen = [flag("status"), flag("host"), flag("P"), fs.readFileSync(flag("config"))];
+  fs.writeFileSync(process.env.TMPDIR + "/../seen", seen.join("\\n"));`;
 
 test("with --tidb the commands get the address of a TiDB on loopback without telemetry", async () => {
   const line = "echo $RUTILE_TIDB $MYSQL_HOST:$MYSQL_TCP_PORT $URL {tidb-port}";
