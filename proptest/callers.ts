@@ -71,41 +71,64 @@ export interface CallStack {
 const CAPTURED_FRAMES = 32;
 const SHOWN_FRAMES = 2;
 
-export function captureStack(): CallStack {
+export function captureStack(frames: number = CAPTURED_FRAMES): CallStack {
   const { stackTraceLimit } = Error;
-  Error.stackTraceLimit = CAPTURED_FRAMES;
+  Error.stackTraceLimit = frames;
   const captured = new Error("a call of a client");
   Error.stackTraceLimit = stackTraceLimit;
   return captured;
 }
 
+/** A line of the user's code, such as `shop.ts:12`, and the name of its function, if it has one. */
+export interface Place {
+  readonly name: string | undefined;
+  readonly line: string;
+}
+
+export const placeText = ({ name, line }: Place): string =>
+  name === undefined ? line : `${name} (${line})`;
+
 /** The user's line and its caller, because the line may be in a helper that all code shares. */
-export function sourceOf({ stack = "" }: CallStack): string | undefined {
+export function sourceOf(stack: CallStack): string | undefined {
+  const places = placesOf(stack).slice(0, SHOWN_FRAMES);
+  return places.length === 0 ? undefined : places.map(placeText).join(", called from ");
+}
+
+/** The user's lines in a stack, innermost first. */
+export function placesOf({ stack = "" }: CallStack): Place[] {
   const frames = stack.split("\n").flatMap(frameOf);
   // The first frame is ours. If a bundle has put the user's code into its file, no line is known.
   const here = frames[0]?.file;
-  const own = frames.filter(({ file }) => file !== here && isUsers(file)).slice(0, SHOWN_FRAMES);
-  const places = own.map(({ name, file, place }) => {
+  const own = frames.filter(({ file }) => file !== here && isUsers(file));
+  return own.map(({ name, file, place }) => {
     const path = relative(process.cwd(), file);
     const line =
       (path.startsWith("..") || isAbsolute(path) ? file : path) + place.replace(/:\d+$/, "");
-    return name === "" || name.includes("<") ? line : `${name} (${line})`;
+    return { name: name === "" || name.includes("<") ? undefined : name, line };
   });
-  return places.length === 0 ? undefined : places.join(", called from ");
 }
 
-const usersFiles = new Map<string, boolean>();
+const owners = new Map<string, "user" | "package" | "system">();
 
-/** The user's lines in the current stack, each once. It is not formatted, which would be slow. */
+const ownerOf = (file: string): "user" | "package" | "system" =>
+  isUsers(file) ? "user" : file.startsWith("node:") || isOurs(file) ? "system" : "package";
+
+/**
+ * The user's lines in the current stack, each once, and those of a package that makes the call for
+ * them. The stack is not formatted, which would be slow.
+ */
 export function callPath(): string {
   const { stackTraceLimit } = Error;
   const prepare: unknown = Reflect.get(Error, "prepareStackTrace");
   Error.stackTraceLimit = Number.POSITIVE_INFINITY;
   Error.prepareStackTrace = (_, sites) => {
     const lines = new Set<string>();
+    let isBelowUser = true;
     for (const site of sites) {
       const url = scriptOf(site);
-      if (usersFiles.getOrInsertComputed(url, () => isUsers(pathOf(url))))
+      const owner = owners.getOrInsertComputed(url, () => ownerOf(pathOf(url)));
+      if (owner === "user") isBelowUser = false;
+      if (owner === "user" || (owner === "package" && isBelowUser))
         lines.add(`${url}:${site.getLineNumber()}:${site.getColumnNumber()}`);
     }
     return [...lines].join();

@@ -4,9 +4,9 @@ import { RawClient } from "../client/core/raw/raw-client.ts";
 import { TxnClient } from "../client/core/txn/txn-client.ts";
 import { clientOfCaller, share } from "../client/node/override.ts";
 import { observer } from "../client/node/tracing.ts";
-import type { Caller } from "../sim/frontends/proptest/calls/targets.ts";
+import type { Caller, CallLine } from "../sim/frontends/proptest/calls/targets.ts";
 import { lifeOf } from "../sim/frontends/proptest/supervisor.ts";
-import { callPath } from "./callers.ts";
+import { callPath, captureStack } from "./callers.ts";
 import { inside, withContext } from "./context.ts";
 import type { SimulatedProcess } from "../sim/frontends/proptest/first-process.ts";
 
@@ -48,14 +48,40 @@ export function sharedClients(clientsOf: (process: SimulatedProcess) => Clients)
   return { raw: shared("raw"), txn: shared("txn") };
 }
 
+/** For each simulation, its lines by their paths. */
+const lines = new WeakMap<object, Map<string, CallLine>>();
+
+export function currentLine(): CallLine {
+  const known = lines.getOrInsertComputed(inside.getStore()?.simulation ?? lines, () => new Map());
+  return known.getOrInsertComputed(callPath(), (path) => ({ path, stack: captureStack(Infinity) }));
+}
+
 export const caller: Caller = {
-  source: () => inside.getStore()?.source ?? callPath(),
+  lines() {
+    const { source = currentLine(), writers = [] } = inside.getStore() ?? {};
+    return [source, ...writers.filter((line) => line !== source)];
+  },
   isEmbedded: () => inside.getStore()?.isEmbedded === true,
 };
+
+/** The operations that write by themselves, even in the body of a transaction. */
+const WRITES = new Set([
+  "transaction",
+  "put",
+  "batchPut",
+  "delete",
+  "batchDelete",
+  "deleteRange",
+  "compareAndSwap",
+]);
 
 /** Gives all requests of a call, or of a transaction's body, the source of that call. */
 export const notingSources: Observer = {
   ...observer,
-  trace: (operation, key, run) =>
-    withContext({ source: caller.source() }, () => observer.trace(operation, key, run)),
+  trace(operation, key, run) {
+    const outer = WRITES.has(operation) ? undefined : inside.getStore()?.source;
+    return withContext({ source: outer ?? currentLine() }, () =>
+      observer.trace(operation, key, run),
+    );
+  },
 };

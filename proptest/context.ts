@@ -8,6 +8,7 @@ import { overrideHost } from "../client/node/override.ts";
 import { backUpToNowhere } from "../embedded/backup.ts";
 import { type ConnectedProcess, CONNECTION } from "../sim/frontends/proptest/process.ts";
 import { lifeOf } from "../sim/frontends/proptest/supervisor.ts";
+import type { CallLine } from "../sim/frontends/proptest/calls/targets.ts";
 import type { Asked } from "./ambience.ts";
 import type { CallStack } from "./callers.ts";
 import { databaseKeys } from "./database-keys.ts";
@@ -26,8 +27,10 @@ export interface Inside {
   readonly refuse: (problem: string) => Error | undefined;
   /** Where the program has made the client's call that is running. */
   readonly stack?: CallStack;
-  /** Identifies the lines through which the program has made that call. */
-  readonly source?: string;
+  /** The lines through which the program has made that call. */
+  readonly source?: CallLine;
+  /** During a commit, the lines that have written in its transaction. */
+  readonly writers?: readonly CallLine[];
   /** Set while the client of an embedded database sends a request. */
   readonly isEmbedded?: boolean;
   /** Set within a test's replacement of `fetch`. */

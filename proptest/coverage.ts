@@ -1,12 +1,17 @@
 /** Adds up what the runs of a test have reached, so that a test that passes says what it missed. */
 import { counted } from "../sim/base/labels.ts";
 import type { Reached } from "../sim/frontends/proptest/calls/reached.ts";
+import { LineCoverage } from "./line-coverage.ts";
+
+/** The most lines of the program that a summary names for each hazard. */
+const NAMED_LINES = 20;
 
 /** Mutable. The maps count runs. */
 interface Totals {
   runs: number;
   readonly outcomes: Map<string, number>;
   readonly conditions: Map<string, number>;
+  readonly lines: LineCoverage;
 }
 
 const totals = new WeakMap<Coverage, Totals>();
@@ -16,6 +21,7 @@ function totalsOf(coverage: Coverage): Totals {
     runs: 0,
     outcomes: new Map(),
     conditions: new Map(),
+    lines: new LineCoverage(),
   }));
 }
 
@@ -47,12 +53,15 @@ export class Coverage {
       throw new Error(`no run reached ${quoted(lacking)}\n\n${this.toString()}`);
   }
 
-  /** A table of the number of runs that reached each outcome and condition. */
+  /**
+   * A table of the number of runs that reached each outcome and condition, and the lines of the
+   * program that never met a crash or an unknown outcome.
+   */
   toString(): string {
-    const { outcomes, conditions } = totalsOf(this);
+    const { outcomes, conditions, lines } = totalsOf(this);
     const names = [...conditions.keys(), ...[...outcomes.keys()].sort()];
     const rows = names.map((name) => `${String(this.count(name)).padStart(6)}  ${name}`);
-    return [summaryOf(this), ...rows].join("\n");
+    return [summaryOf(this), ...rows, ...lines.describe(Infinity)].join("\n");
   }
 }
 
@@ -66,9 +75,14 @@ export function summaryOf(coverage: Coverage): string {
   return `${runs} never reached ${quoted(missing)}`;
 }
 
+/** The lines of the program that never met a crash or an unknown outcome, under headings. */
+export const sparedLinesOf = (coverage: Coverage): readonly string[] =>
+  totalsOf(coverage).lines.describe(NAMED_LINES);
+
 export function addRun(coverage: Coverage, reached: Reached): void {
   const own = totalsOf(coverage);
   own.runs += 1;
+  own.lines.add(reached);
   for (const kind of ["outcomes", "conditions"] as const)
     for (const [name, isReached] of reached[kind])
       own[kind].set(name, (own[kind].get(name) ?? 0) + Number(isReached));

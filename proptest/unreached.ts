@@ -2,7 +2,7 @@
  * Prints what a passing property never reached, if the test has no `Coverage` of its own.
  * fast-check tells only a plugin that a property has ended. Without one, the line comes at exit.
  */
-import { addRun, Coverage, summaryOf } from "./coverage.ts";
+import { addRun, Coverage, sparedLinesOf, summaryOf } from "./coverage.ts";
 import type { Reached } from "../sim/frontends/proptest/calls/reached.ts";
 
 /** One call of `arbitraryScenario`. */
@@ -44,7 +44,9 @@ function reportAll(): void {
 function report(source: Source): void {
   const coverage = pending.get(source);
   pending.delete(source);
-  if (!(coverage instanceof Coverage) || coverage.missing.length === 0) return;
+  if (!(coverage instanceof Coverage)) return;
+  const lines = sparedLinesOf(coverage).map((line) => `  ${line}\n`);
+  if (coverage.missing.length + lines.length === 0) return;
   const place = source.line === undefined ? "" : ` (${source.line})`;
-  process.stderr.write(`rutile/sim: ${summaryOf(coverage)}${place}\n`);
+  process.stderr.write(`rutile/sim: ${summaryOf(coverage)}${place}\n${lines.join("")}`);
 }

@@ -9,7 +9,11 @@ import type { Snapshot } from "../../client/core/reads/snapshot.ts";
 import type { Transaction } from "../../client/core/txn/transaction.ts";
 import type { PutOptions } from "../../client/core/writes/transaction-options.ts";
 import type { TxnClient } from "../../client/core/txn/txn-client.ts";
+import { callFaults } from "../../sim/frontends/proptest/calls/call-faults.ts";
+import type { CallLine } from "../../sim/frontends/proptest/calls/targets.ts";
+import { isBesideRecords } from "../../sim/frontends/proptest/collection-keys.ts";
 import { captureStack } from "../callers.ts";
+import { currentLine } from "../clients.ts";
 import { inside, withContext } from "../context.ts";
 import { type Activity, copyOf } from "./activity.ts";
 import { fixed, noting, recordReads } from "./reads.ts";
@@ -84,14 +88,20 @@ export function recordTransaction(
   if (options.isolation !== "read_committed") activity.readTs = t.startTs;
   activity.startTimestamps = lockTs === undefined ? [t.startTs] : [lockTs, t.startTs];
   recordReads(recording, t, () => activity);
-  recordWrites(recording, t, activity);
-  facts.onWrite = (key, type, value) =>
+  const writers = new Set<CallLine>();
+  const noteWriter = (): void => {
+    if (callFaults(recording.world).isEnabled) writers.add(currentLine());
+  };
+  recordWrites(recording, t, activity, noteWriter);
+  facts.onWrite = (key, type, value) => {
+    if (!isBesideRecords(key)) noteWriter();
     recording.add(activity, { type, key, value: value && copyOf(value), expireInMs: undefined });
+  };
   recording.wrap<unknown[], unknown>(t, "commit", async (proceed, ...args) => {
     if (activity.state !== "open") return noting(recording, activity, "commit", proceed(...args));
     recording.setState(activity, "committing");
     try {
-      return await proceed(...args);
+      return await withContext({ writers: [...writers] }, () => proceed(...args));
     } catch (error) {
       // The log has a line for a failed commit.
       recording.isNewError(error);
@@ -106,10 +116,16 @@ export function recordTransaction(
   });
 }
 
-function recordWrites(recording: Recording, t: Transaction, activity: Activity): void {
+function recordWrites(
+  recording: Recording,
+  t: Transaction,
+  activity: Activity,
+  noteWriter: () => void,
+): void {
   for (const type of ["put", "insert", "delete"] as const) {
     recording.wrap<[BytesLike, BytesLike, PutOptions?], void>(t, type, async (proceed, ...args) => {
       const [key, given] = [fixed(args[0]), fixed(args[1])];
+      noteWriter();
       await noting(recording, activity, type, proceed(...args));
       const value = type === "delete" ? undefined : copyOf(bytesOf(given));
       recording.add(activity, { type, key: keyOf(key), value, expireInMs: args[2]?.expireInMs });

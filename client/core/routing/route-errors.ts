@@ -7,7 +7,7 @@ import { isOverloadReason } from "../../../engine/protocol/overload.ts";
 import type { TikvReply } from "../../../engine/protocol/services.ts";
 import type { Backoff, BackoffClass } from "../calls/backoff.ts";
 import { finalFailure, isFinal, tooLargeFailure } from "../calls/call-errors.ts";
-import { outlastsCall } from "../calls/error-texts.ts";
+import { announcedOutageMs } from "../calls/error-texts.ts";
 import { causedBy, ClientError } from "../errors.ts";
 import type { LeaderSearches } from "./leader-searches.ts";
 import type { Answer, CallFailure } from "../ports.ts";
@@ -70,7 +70,7 @@ export class RouteErrors {
     }
     if (reason === "lost") backoff.sent.uncertain = true;
     const because = `${this.#nameOf(route)}: ${message}`;
-    if (outlastsCall(message) && backoff.deadlineMs < Infinity) {
+    if (backoff.leftMs < (announcedOutageMs(message) ?? -Infinity)) {
       backoff.noteFailure(because);
       backoff.giveUp();
     }

@@ -144,7 +144,8 @@ function portsOf(
         tellLost(world, name, to?.name ?? "nobody", request);
         if (callFaults(world).isEmbedded) callFaults(world).quietUntilUs = world.timeUs + QUIET_US;
       }
-      return answer;
+      const message = interceptor?.process.outageText;
+      return answer.ok || message === undefined ? answer : { ...answer, message };
     });
   return {
     transport: {

@@ -8,7 +8,10 @@ import type { AimedFault, Target } from "./choices.ts";
 import { type Draw, drawingFaults } from "./draws.ts";
 import { drawingExcess } from "./excess.ts";
 import { HeldWrites } from "./held-writes.ts";
+import { noteUse } from "./line-uses.ts";
+import { reachedIn } from "./outcomes.ts";
 import { describeRequest, type Request } from "./requests.ts";
+import { drawingSweep } from "./sweep.ts";
 import { type Caller, Targets } from "./targets.ts";
 import { type Access, Waits } from "./waits.ts";
 
@@ -20,7 +23,10 @@ export class CallFaults {
   /** Whether the run has such faults, and whether they may begin now. */
   isEnabled = false;
   isOn = false;
-  /** Until then the locks of crashed processes could make another call time out. */
+  /**
+   * Until then the locks that crashes and quick failures have left could make another call time
+   * out.
+   */
   lockedUntilUs = 0;
   /** Until then the servers have work that only their timers start. */
   busyUntilUs = 0;
@@ -33,6 +39,8 @@ export class CallFaults {
   #draws: readonly Draw[] = [];
   #onTarget: ((target: Target) => void) | undefined;
   #changedUs = 0;
+  #names: readonly CallFaultName[] = [];
+  #hasStarted = false;
 
   constructor(world: World) {
     this.#world = world;
@@ -51,16 +59,20 @@ export class CallFaults {
     const { strikes } = decisions.schedule;
     this.#planned = strikes.filter((one): one is AimedFault => isRequestFault(one.strike));
     const hasTime = (): boolean => this.#world.timeUs - this.waits.totalUs < (limitMs * 1000) / 2;
-    this.#draws = [...new Set(names)]
-      .filter((name) => isDrawn(decisions, `fault/${name}`))
-      .map((name) => drawingFaults(decisions, name, drawingExcess(decisions, hasTime)));
+    const drawn = [...new Set(names)].filter((name) => isDrawn(decisions, `fault/${name}`));
+    const sweep = drawingSweep(decisions, drawn);
+    const steady = (sweep?.steady ?? drawn).map((name) =>
+      drawingFaults(decisions, name, drawingExcess(decisions, hasTime)),
+    );
+    this.#draws = sweep === undefined ? steady : [sweep.draw, ...steady];
+    this.#names = names;
     this.#onTarget = onTarget;
     this.#caller = caller;
     this.isEnabled = names.length + this.#planned.length > 0;
   }
 
   start(): void {
-    this.isOn = this.isEnabled;
+    this.isOn = this.#hasStarted = this.isEnabled;
   }
 
   /** Ends all faults. One wait may remain, for the locks of crashed processes to expire. */
@@ -89,9 +101,19 @@ export class CallFaults {
 
   /** Adds what is known of the running code. */
   withCaller(request: Request): Request {
-    if (!this.isOn) return request;
-    const source = this.#targets.numberOf(this.#caller!.source());
-    return { ...request, source, isEmbedded: this.isEmbedded };
+    if (!this.#hasStarted) return request;
+    const [source, ...writers] = this.#caller!.lines().map((one) => this.#targets.numberOf(one));
+    return { ...request, source: source!, writers, isEmbedded: this.isEmbedded };
+  }
+
+  /** Tells the test's coverage of a read, or of a write that has taken effect. */
+  noteUse(client: Client, request: Request, fault: AimedFault | undefined): void {
+    noteUse(reachedIn(this.#world), request, this.#targets.linesOf(request), {
+      faults: this.#names,
+      isHealed: !this.isOn,
+      isFirstProcess: client === this.#world.clients[0],
+      strike: this.isOn ? fault?.strike : undefined,
+    });
   }
 
   /** Counts the request, and returns its fault if it has one. */

@@ -113,7 +113,7 @@ function unlessLockIsDelayed(draw: Draw): Draw {
   };
 }
 
-function weightOf({ request, sinceWrite }: Target, name: CallFaultName): number {
+export function weightOf({ request, sinceWrite }: Target, name: CallFaultName): number {
   // The failure of such a prewrite leaves no doubt, and keeps the call from its commit request.
   if (name === "call-failures" && request.needsCommit === true) return 0.2;
   if (isWrite(request) || request.kind === "fetch") return 1;

@@ -83,6 +83,7 @@ export class Interceptor {
   }
 
   noteSleep(): void {
+    if (!this.#faults.isOn) return;
     const { tables } = this.process.lastWrite;
     const sleep = this.#faults.withCaller({ kind: "sleep", keys: [], tables });
     const fault = this.process.isCutOff ? undefined : this.#faultAt(sleep);
@@ -122,11 +123,14 @@ export class Interceptor {
       if (action === "late") this.#delay(fault, call, request, send);
       else if (action === "split") await this.#split(fault, call, request, options, send);
       else await process.apply(fault, request, options);
+      // A write counts only once it has taken effect.
+      if (action === "crash" && !isWrite(request))
+        this.#faults.noteUse(this.#client, request, fault);
       await this.#whenRunning();
     }
     if (process.isCutOff || isAborted(options)) return LOST;
     const outcome = await send(call, options);
-    this.#noteOutcome(call, request, outcome);
+    this.#noteOutcome(call, request, outcome, fault);
     if (fault === undefined || fault.strike.moment === "request") return outcome;
     if (!isAborted(options)) await this.#atAnswer(fault, request, options);
     return process.isCutOff ? LOST : outcome;
@@ -150,7 +154,9 @@ export class Interceptor {
       if (!this.#faults.isOn || this.process.isCutOff) return;
       const text = `${this.#client.name}: its delayed ${describeRequest(request)} arrives`;
       narrateNow(this.#world, "fault", text);
-      void send(call, UNLIMITED).then((outcome) => this.#noteOutcome(call, request, outcome));
+      void send(call, UNLIMITED).then((outcome) =>
+        this.#noteOutcome(call, request, outcome, fault),
+      );
     };
     const own = new Set(request.keys);
     const isMet = ({ keys }: Request): boolean => keys.some((key) => own.has(key));
@@ -184,7 +190,12 @@ export class Interceptor {
     return this.process.isCutOff;
   }
 
-  #noteOutcome(call: Call, request: Request, outcome: Outcome): void {
+  #noteOutcome(
+    call: Call,
+    request: Request,
+    outcome: Outcome,
+    fault: AimedFault | undefined,
+  ): void {
     if (outcome.type !== "reply" || call.method === "Tso") return;
     const response = outcome.reply.response as ResponseFields;
     if (response.regionError !== undefined) {
@@ -199,6 +210,7 @@ export class Interceptor {
     }
     if (hasWritten && call.method === "KvCommit")
       this.#prewritten.delete(call.request.startVersion);
+    if (hasWritten || !isWrite(request)) this.#faults.noteUse(this.#client, request, fault);
     this.process.noteAccess({ ...request, hasWritten });
   }
 }

@@ -8,6 +8,8 @@ import type { Reached } from "./reached.ts";
 export const reachedIn: PerRun<Reached> = perRun(() => ({
   outcomes: new Map(),
   conditions: new Map(),
+  reads: new Map(),
+  writes: new Map(),
   countsCalls: false,
 }));
 

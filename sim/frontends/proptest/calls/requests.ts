@@ -11,6 +11,7 @@ import {
 } from "../../../../engine/protocol/gen/kvrpcpb.ts";
 import type { PdCall, TikvCall } from "../../../../engine/protocol/services.ts";
 import { clientKeyText } from "../../../base/trace/key-text.ts";
+import { isDefinitionKey } from "../collection-keys.ts";
 
 export type RequestKind =
   | "timestamp request"
@@ -42,6 +43,8 @@ export interface Request {
   readonly lockerTs?: bigint | undefined;
   /** The number of the place in the program that makes the call. */
   readonly source?: number;
+  /** For a commit, the numbers of the places that have written in its transaction. */
+  readonly writers?: readonly number[];
   readonly isEmbedded?: boolean;
   /** The first word of each key. They only name the request in a schedule. */
   readonly tables: readonly string[];
@@ -152,6 +155,12 @@ export const siteOf = ({ kind, tables }: Pick<Request, "kind" | "tables">): stri
 /** A transaction that has only locked keys writes nothing. */
 export const isWrite = ({ kind, keys }: Request): boolean =>
   kind === "write" || ((kind === "prewrite" || kind === "commit") && keys.length > 0);
+
+/** The client library reads and creates the definitions of collections during other calls. */
+export const isLibraryWork = ({ keys, prefixBytes, range }: Request): boolean =>
+  range === undefined &&
+  keys.length > 0 &&
+  keys.every((key) => isDefinitionKey(key.slice(prefixBytes) as Key));
 
 export function describeRequest({ kind, keys, prefixBytes }: Request): string {
   if (keys.length === 0) return kind;

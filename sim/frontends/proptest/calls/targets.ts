@@ -8,10 +8,17 @@ import type { Target } from "./choices.ts";
 import { isWrite, maskedSiteOf, type Request, siteOf } from "./requests.ts";
 import type { Waits } from "./waits.ts";
 
+/** The lines of the program through which a call has come. A run has one object for each path. */
+export interface CallLine {
+  readonly path: string;
+  /** The host formats it for people. */
+  readonly stack: { readonly stack?: string };
+}
+
 /** What the host knows of the code that is running. */
 export interface Caller {
-  /** Equal for the calls that come through the same lines of the program. */
-  source(): string;
+  /** The line of the call, and for a commit then the lines that have written in its transaction. */
+  lines(): readonly CallLine[];
   isEmbedded(): boolean;
 }
 
@@ -46,7 +53,8 @@ export class Targets {
   readonly #world: World;
   readonly #waits: Waits;
   readonly #counts = new Map<string, Counts>();
-  readonly #sources = new Map<string, number>();
+  readonly #sources = new Map<CallLine, number>();
+  readonly #lines: CallLine[] = [];
   readonly #lastWrites = new Map<
     Key,
     { readonly source: Request["source"]; readonly number: number }
@@ -61,8 +69,12 @@ export class Targets {
   }
 
   /** Numbers sources by their first use, so that no path or line number decides anything. */
-  numberOf(source: string): number {
-    return this.#sources.getOrInsertComputed(source, () => this.#sources.size);
+  numberOf(line: CallLine): number {
+    return this.#sources.getOrInsertComputed(line, () => this.#lines.push(line) - 1);
+  }
+
+  linesOf({ source, writers = [] }: Request): readonly CallLine[] {
+    return source === undefined ? [] : [source, ...writers].map((one) => this.#lines[one]!);
   }
 
   noteWrite({ name }: Client, { source, kind, keys }: Request): void {

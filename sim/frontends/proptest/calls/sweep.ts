@@ -1,0 +1,148 @@
+/**
+ * Draws the faults of a run that *sweeps* the program's lines. At a constant rate for each request,
+ * the busy lines get nearly all faults, and those keep the program from reaching its rare lines. In
+ * a sweep, each line gets a few faults, however often it runs, and different ones each time
+ * (docs/design/testing-programs.md#sweeps).
+ */
+import { baseOf, type Decisions, seededDraws } from "../../../base/decisions/decisions.ts";
+import { CERTAIN, chance, pick, pickWeighted, quickRandom } from "../../../base/random.ts";
+import type { CallFaultName } from "../faults.ts";
+import { type Choice, choicesOf, faultOf, type Target } from "./choices.ts";
+import { type Draw, weightOf } from "./draws.ts";
+import { isLibraryWork, isWrite } from "./requests.ts";
+
+interface Mix {
+  readonly weights: Readonly<Partial<Record<CallFaultName, number>>>;
+  /**
+   * Whether calls fail only at their timeouts, and requests are held. That lets leases end, but
+   * leaves time for few faults in a test that heals after some seconds.
+   */
+  readonly isSlow: boolean;
+}
+
+interface Pace {
+  /** Multiplies the chance of each fault. */
+  readonly strength: number;
+  /**
+   * After so many writes the run has half its strength, so that it can get past its first lines.
+   */
+  readonly rampWrites: number;
+}
+
+/** Mutable: the requests of one kind that a line has sent in this run, in any process. */
+interface Visits {
+  readonly number: number;
+  count: number;
+  /** The run's number of writes at the last request. */
+  lastWrites: number;
+  readonly faults: Choice[];
+}
+
+export interface Sweep {
+  readonly draw: Draw;
+  /** The kinds of fault that the run draws at a constant rate beside its sweep. */
+  readonly steady: readonly CallFaultName[];
+}
+
+/** The chance that a run sweeps, in millionths. The others repeat faults at a constant rate. */
+const SWEEPING_RUNS = 750_000;
+/** Even the first call of a line sometimes passes, so that the run reaches the lines after it. */
+const MAX_CHANCE = 0.85;
+
+const PACES: readonly Pace[] = [
+  { strength: 1.2, rampWrites: 0 },
+  { strength: 0.5, rampWrites: 0 },
+  { strength: 1.5, rampWrites: 10 },
+  { strength: 1.5, rampWrites: 40 },
+];
+
+/** A crash ends the work of a process that does not restart, so some runs have few. */
+const MIXES: readonly Mix[] = [
+  { weights: { "call-crashes": 100, "call-failures": 10, "call-pauses": 1 }, isSlow: false },
+  { weights: { "call-crashes": 5, "call-failures": 100, "call-pauses": 1 }, isSlow: false },
+  { weights: { "call-crashes": 100, "call-failures": 70, "call-pauses": 1 }, isSlow: false },
+  { weights: { "call-crashes": 3, "call-failures": 3, "call-pauses": 4 }, isSlow: true },
+];
+
+/** A fault that a line has not had yet weighs so many times more than one that it has had. */
+const NEW_FAULT = 8;
+/** At a write's answer, the write has had its effect and the program does not know that. */
+const AT_ANSWER = 2;
+/** A prewrite's faults leave no doubt if a commit request must follow. */
+const BEFORE_COMMIT = 0.3;
+
+/** Undefined unless the run sweeps. */
+export function drawingSweep(
+  decisions: Decisions,
+  names: readonly CallFaultName[],
+): Sweep | undefined {
+  const ofRun = seededDraws(decisions, "fault/sweep");
+  const [pace, mix] = [pick(ofRun, PACES), pick(ofRun, MIXES)];
+  const swept = names.filter((name) => name in mix.weights);
+  if (swept.length === 0 || !chance(ofRun, SWEEPING_RUNS)) return undefined;
+  const isSteady = (name: CallFaultName): boolean =>
+    !swept.includes(name) && (mix.isSlow || name !== "interleavings");
+  return { draw: sweeping(decisions, swept, pace, mix), steady: names.filter(isSteady) };
+}
+
+function sweeping(
+  decisions: Decisions,
+  swept: readonly CallFaultName[],
+  { strength, rampWrites }: Pace,
+  { weights, isSlow }: Mix,
+): Draw {
+  const random = quickRandom();
+  const byLine = new Map<string, Visits>();
+  let writes = 0;
+  /** Returns the line that is most due, and the share of the run's writes that it has sat out. */
+  const visit = ({ request }: Target): { readonly line: Visits; readonly due: number } => {
+    if (isWrite(request)) writes += 1;
+    const lines = [request.source, ...(request.writers ?? [])].map((source) => {
+      const line = byLine.getOrInsertComputed(`${source} ${request.kind}`, () => ({
+        number: byLine.size,
+        count: 0,
+        lastWrites: -1,
+        faults: [],
+      }));
+      const due = (writes - line.lastWrites) / (writes + 1 + rampWrites) / (1 + line.faults.length);
+      line.count += 1;
+      line.lastWrites = writes;
+      return { line, due };
+    });
+    return lines.reduce((most, one) => (one.due >= most.due ? one : most));
+  };
+  return (target) => {
+    const { request } = target;
+    if (isLibraryWork(request)) return undefined;
+    const { line, due } = visit(target);
+    const kinds = swept.filter((name) => choicesOf(target, name).length > 0);
+    if (kinds.length === 0) return undefined;
+    random.reseed(baseOf(decisions, `fault/sweep/${line.number}`), line.count);
+    const name = pickWeighted(
+      random,
+      kinds.map((one) => [weights[one]!, one] as const),
+    );
+    const weight = weightOf(target, name) * (request.needsCommit === true ? BEFORE_COMMIT : 1);
+    const share = Math.min(MAX_CHANCE, strength * due) * weight;
+    if (!chance(random, Math.floor(CERTAIN * share))) return undefined;
+    const choice = pickWeighted(
+      random,
+      choicesOf(target, name)
+        .filter(([, , , until]) => isSlow || until !== "failures")
+        .map((one) => [weightAt(line, target, one), one] as const),
+    );
+    line.faults.push(choice);
+    return faultOf(target, isSlow ? choice : quickened(choice), pick(random, choice[4]));
+  };
+}
+
+function weightAt({ faults }: Visits, { request }: Target, choice: Choice): number {
+  const [weight, , moment] = choice;
+  const isBlind = moment === "answer" && isWrite(request);
+  return weight * (faults.includes(choice) ? 1 : NEW_FAULT) * (isBlind ? AT_ANSWER : 1);
+}
+
+const quickened = (choice: Choice): Choice => {
+  const [weight, action, moment, until, seconds] = choice;
+  return until === "failure" ? [weight, action, moment, "quick failure", seconds] : choice;
+};
