@@ -2,6 +2,7 @@
 import type { Key } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
 import type { Cluster } from "../../client/core/routing/cluster.ts";
+import { isBesideRecords, isDefinitionKey } from "../../sim/frontends/proptest/collection-keys.ts";
 import type { CallStack } from "../callers.ts";
 
 /** The most steps of an activity, pairs of a scan, and bytes of a value that are kept. */
@@ -73,6 +74,10 @@ export interface Activity {
   omittedSteps: number;
   stack: CallStack | undefined;
   isolation?: string;
+  /** For a retry of a transaction, the attempt before it. */
+  repeats?: Activity | undefined;
+  /** For a call on the client, the transaction whose function has made it. */
+  within?: Activity | undefined;
   /** The timestamp of all its reads, if they share one. */
   readTs?: bigint;
   /** The start timestamps under which a transaction may have committed. */
@@ -97,6 +102,17 @@ export const writtenBy = ({ kind, steps }: Activity): Key[] =>
   steps.flatMap(({ step }) =>
     kind !== "watch event" && (isWrite(step) || step.type === "remark") ? keysOfStep(step) : [],
   );
+
+/**
+ * Whether a collection has done it by itself, to store its definition or to build an index. A
+ * program's own transaction never reads a definition, and writes entries only with their records.
+ */
+export function isLibrarys(activity: Activity): boolean {
+  if (activity.kind !== "transaction" && activity.kind !== "snapshot") return false;
+  const written = writtenBy(activity);
+  if (written.length > 0) return written.every(isBesideRecords);
+  return activity.steps.some(({ step }) => step.type === "get" && isDefinitionKey(step.key));
+}
 
 export const isWrite = (step: Step): step is Write =>
   step.type === "put" || step.type === "insert" || step.type === "delete";

@@ -21,11 +21,18 @@ export interface Entry {
 /** A little more than the columns of the time and the topic. */
 const INDENT = " ".repeat(23);
 
+/** The commits of the `hidden` activities are left out. */
 export function entriesOf(
   world: World,
   lines: readonly Line[],
   activities: readonly Activity[],
+  hidden: readonly Activity[],
 ): readonly Entry[] {
+  const hiddenLines = new Set(
+    hidden.flatMap(({ startTimestamps }) =>
+      startTimestamps.map((ts) => commitLines(world).get(ts)),
+    ),
+  );
   const atLine = new Map<Line, Entry>();
   const before = new Map<number, Entry[]>();
   for (const activity of activities.toSorted((a, b) => a.last.order - b.last.order)) {
@@ -44,7 +51,7 @@ export function entriesOf(
   }
   const merged = lines.flatMap((line, index) => [
     ...(before.get(index) ?? []),
-    atLine.get(line) ?? { line: formatLine(line) },
+    ...(hiddenLines.has(line) ? [] : [atLine.get(line) ?? { line: formatLine(line) }]),
   ]);
   return [...merged, ...(before.get(lines.length) ?? [])];
 }
@@ -56,6 +63,17 @@ function headOf({ kind, state, steps }: Activity): string {
   if (state === "committing") return "commit begins, and never returns";
   if (state === "rolled back") return "transaction is rolled back";
   return steps.some(({ step }) => isWrite(step)) ? "commit is refused" : "read-only transaction";
+}
+
+function relationsOf(activity: Activity, versions: Versions): string[] {
+  const { repeats, within } = activity;
+  const name = versions.nameOf(activity);
+  // An attempt that has not read or written is not in the log.
+  if (repeats !== undefined && versions.has(repeats))
+    return [`${name} repeats ${versions.nameOf(repeats)}: the client has run the same call again`];
+  if (within !== undefined && versions.has(within))
+    return [`${name} reads on the client, in the function of ${versions.nameOf(within)}`];
+  return [];
 }
 
 /** The entry's line, and below it the source, the steps and the true outcome of its activity. */
@@ -70,6 +88,7 @@ export function linesOf(
   const level = isolation === undefined ? "" : ` (${isolation} isolation)`;
   const details = [
     `${name}${level} began at ${seconds(begunUs)}${source === undefined ? "" : ` in ${source}`}`,
+    ...relationsOf(activity, versions),
     ...describeSteps(activity, versions, concern),
   ];
   if (isUncertain === true) {

@@ -7,6 +7,7 @@ import { type Activity, keysOf, writtenBy } from "./activity.ts";
 import type { Concern } from "./concern.ts";
 import { type Entry, linesOf } from "./entries.ts";
 import { processOf, repeatsOf, similarFaultsOf } from "./repeats.ts";
+import { staleReadsOf } from "./unseen-writes.ts";
 import type { Versions } from "./versions.ts";
 
 /** Weights on the scale of `Concern`. The faults of a run share theirs. */
@@ -19,6 +20,8 @@ const NOTED = 0.5;
 const NO_EFFECT = 0.4;
 /** The last write of a key counts more if it has replaced that of another process. */
 const REPLACED = 2.5;
+/** So many of the weightiest commits pass this part of their weight on to what led to them. */
+const [GROUNDED_COMMITS, GROUND] = [8, 0.8];
 /** Room is not filled with entries that weigh less than this part of one that did not fit. */
 const FILLER = 0.5;
 
@@ -115,8 +118,26 @@ function weightsOf(entries: readonly Entry[], versions: Versions, concern: Conce
       weights[i]! += NOTED;
     if (isUncertain) weights[i]! += UNCERTAIN;
   }
+  weighGrounds(entries, weights, versions);
   weighFaults(entries, weights);
   return weights;
+}
+
+/** A commit passes its weight on to the attempt before it, and to stale reads outside it. */
+function weighGrounds(entries: readonly Entry[], weights: number[], versions: Versions): void {
+  const places = new Map(entries.flatMap(({ activity }, i) => (activity ? [[activity, i]] : [])));
+  const activities = [...places.keys()];
+  const heaviest = [...places]
+    .filter(([activity]) => versions.commitTsOf(activity) !== undefined)
+    .sort(([, a], [, b]) => weights[b]! - weights[a]!)
+    .slice(0, GROUNDED_COMMITS);
+  for (const [commit, at] of heaviest) {
+    const readers = staleReadsOf(commit, activities, versions).map(({ reader }) => reader);
+    for (const ground of [commit.repeats, ...readers]) {
+      const i = ground && places.get(ground);
+      if (i !== undefined) weights[i] = Math.max(weights[i]!, GROUND * weights[at]!);
+    }
+  }
 }
 
 /** By key, its last writer, if the one before was another process. */

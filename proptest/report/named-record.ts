@@ -3,7 +3,7 @@ import { counted } from "../../sim/base/labels.ts";
 import { seconds } from "../../sim/base/trace/trace.ts";
 import { type Activity, isWrite, keysOfStep, type Step, writtenBy } from "./activity.ts";
 import { wordsOf } from "./concern.ts";
-import { keyText, valueText } from "./text.ts";
+import { keyText, storedText } from "./text.ts";
 import type { Versions } from "./versions.ts";
 
 /** The first writer of a record is shown, and so many of its last ones. */
@@ -60,7 +60,7 @@ function writeText(step: Step): string | undefined {
   // A raw write is a remark with keys.
   if (step.type === "remark") return step.text();
   if (!isWrite(step)) return undefined;
-  return `${step.type} ${keyText(step.key)}${step.value ? ` = ${valueText(step.value)}` : ""}`;
+  return `${step.type} ${keyText(step.key)}${step.value ? ` = ${storedText(step.key, step.value)}` : ""}`;
 }
 
 /** Keys often have the plural. */

@@ -1,8 +1,10 @@
 /** Folds the polls and other repetitions in a log. */
 import { keyFromBytes } from "../../engine/base/bytes.ts";
+import type { KeyRange } from "../../engine/base/range.ts";
 import { sourceOf } from "../callers.ts";
 import type { Activity } from "./activity.ts";
 import type { Entry } from "./entries.ts";
+import { rangeText } from "./text.ts";
 
 const textOf = ({ line }: Entry): string => line.replace(/^ *\S+/, "");
 
@@ -85,11 +87,17 @@ const resultOf = ({ steps }: Activity): string =>
 /** The keys that an activity has read, or undefined if it has done more than read. */
 function readsOf({ steps, stack }: Activity): string | undefined {
   const keys = steps.map(({ step }) => {
-    // A poll often has the time in its bounds, so a scan is known by its source line.
-    if (step.type === "scan") return "scan";
+    if (step.type === "scan") return scanName(step.range);
     return step.type === "get" || step.type === "getForUpdate" ? step.key : undefined;
   });
+  const scans = steps.some(({ step }) => step.type === "scan");
   return keys.includes(undefined)
     ? undefined
-    : JSON.stringify([keys.includes("scan") && stack && sourceOf(stack), keys]);
+    : JSON.stringify([scans && stack && sourceOf(stack), keys]);
+}
+
+/** A poll often has the time in its bounds, so only a prefix tells the scans of one line apart. */
+function scanName(range: KeyRange): string {
+  const text = rangeText(range);
+  return text.startsWith("prefix ") ? text : "scan";
 }

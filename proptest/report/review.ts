@@ -16,7 +16,7 @@ import type { World } from "../../sim/kernel/world.ts";
 import { sourceOf } from "../callers.ts";
 import { inside } from "../context.ts";
 import type { Guard } from "../guard.ts";
-import { type Activity, keysOf, writtenBy } from "./activity.ts";
+import { type Activity, isLibrarys, keysOf, writtenBy } from "./activity.ts";
 import { Concern, lastReadsOf } from "./concern.ts";
 import { describeCycle, findCycle } from "./cycles.ts";
 import { entriesOf, linesOf } from "./entries.ts";
@@ -28,6 +28,7 @@ import { Recording } from "./recording.ts";
 import { describeSteps } from "./steps.ts";
 import { messageOf } from "./text.ts";
 import { recordClient, recordTransaction } from "./transactions.ts";
+import { skippedKey, staleRead } from "./unseen-writes.ts";
 import { Versions } from "./versions.ts";
 import { missedWrites } from "./watches.ts";
 import { repeatsOf } from "./repeats.ts";
@@ -35,6 +36,8 @@ import { repeatsOf } from "./repeats.ts";
 /** The lines of a report, without the problem and the options, and the fewest of its log. */
 const ROOM = 54;
 const MIN_LOG = 30;
+/** A report has so many of the reads that the guilty transaction's function made on the client. */
+const MAX_INNER_READS = 3;
 
 export interface Report {
   /**
@@ -135,10 +138,10 @@ export class Review implements Reviewer, Explainer {
   /** `source` names the place that has the events which the excerpt leaves out. */
   #report(lines: readonly Line[], problem: string, checker: string, source: string): Report {
     const { world } = this.#recording;
-    const activities = this.#recording.activities.filter(({ steps }) => steps.length > 0);
-    const versions = new Versions(world, activities);
-    const whole = entriesOf(world, lines, activities);
     const brokenTs = this.#broken?.commitTs ?? 0n;
+    const { activities, hidden } = this.#usersWork(brokenTs);
+    const versions = new Versions(world, activities);
+    const whole = entriesOf(world, lines, activities, hidden);
     const culprits = activities.filter((one) => versions.commitTsOf(one) === brokenTs);
     // What follows the commits that the invariant has seen cannot have broken it.
     const last = whole.findLastIndex(
@@ -159,7 +162,14 @@ export class Review implements Reviewer, Explainer {
       .sort((a, b) => concern.weightOf(a.key) - concern.weightOf(b.key))
       .at(-1);
     const record = namedRecord(problem, shown, versions);
+    const suspects = [...culprits, ...(record?.activities.toReversed() ?? [])];
+    const stale = cycle ? undefined : staleRead(suspects, shown, versions, concern);
+    const skipped = skippedKey(shown, versions, concern);
     const named = new Set([
+      ...culprits.flatMap(({ repeats }) => repeats ?? []),
+      ...shown.filter(({ within }) => within && culprits.includes(within)).slice(-MAX_INNER_READS),
+      ...(stale?.activities ?? []),
+      ...(skipped?.activities ?? []),
       ...(record?.activities ?? []),
       ...culprits,
       ...(cycle ?? []).map(({ from }) => from),
@@ -169,6 +179,8 @@ export class Review implements Reviewer, Explainer {
       record?.text,
       this.#broken && this.#describeBroken(this.#broken, culprits, versions, concern),
       cycle && describeCycle(cycle, versions),
+      stale?.text,
+      skipped?.text,
       missed?.text,
     ].filter((part) => part !== undefined);
     const room = Math.max(MIN_LOG, ROOM - [...parts, ""].join("\n\n").split("\n").length);
@@ -178,6 +190,16 @@ export class Review implements Reviewer, Explainer {
       text: parts.join("\n\n"),
       story: () => (story ??= whole.flatMap((entry) => linesOf(entry, versions))),
     };
+  }
+
+  /** The library's own transactions are hidden, unless one has broken the invariant. */
+  #usersWork(brokenTs: bigint): Record<"activities" | "hidden", readonly Activity[]> {
+    const all = this.#recording.activities.filter(({ steps }) => steps.length > 0);
+    const versions = new Versions(this.#recording.world, all);
+    const { activities = [], hidden = [] } = Object.groupBy(all, (one) =>
+      isLibrarys(one) && versions.commitTsOf(one) !== brokenTs ? "hidden" : "activities",
+    );
+    return { activities, hidden };
   }
 
   #describeBroken(

@@ -13,7 +13,7 @@ import {
   type Write,
 } from "./activity.ts";
 import type { Concern } from "./concern.ts";
-import { keyText, rangeText, valueText } from "./text.ts";
+import { keyText, rangeText, storedText } from "./text.ts";
 import type { Versions } from "./versions.ts";
 
 /** The most steps of an activity and pairs of a scan, in the story and in the message. */
@@ -77,7 +77,7 @@ function describeStep(
     const write = steps.filter(isWrite).find((one) => one.key === key);
     const value = read.type === "scan" ? read.pairs.get(key) : read.value;
     const hasValue = read.type !== "scan" || !read.keysOnly;
-    const pair = keyText(key) + (hasValue ? ` = ${valueText(value, write?.value)}` : "");
+    const pair = keyText(key) + (hasValue ? ` = ${storedText(key, value, write?.value)}` : "");
     if (write !== undefined && before.includes(write)) return `${pair} (its own write)`;
     const found = versions.placeOfRead(activity, read, key)?.found;
     const writer = versions.writerOf(found);
@@ -107,7 +107,7 @@ function describeWrite(
   const replaced = versions.replacedBy(activity, key);
   const old = copyOf(valueAt(replaced, versions.commitTsOf(activity) ?? 0n));
   const expiry = typeof expireInMs === "number" ? `, expiring in ${expireInMs} ms` : "";
-  const text = `${type} ${keyText(key)}${value ? ` = ${valueText(value, old)}` : ""}${expiry}`;
+  const text = `${type} ${keyText(key)}${value ? ` = ${storedText(key, value, old)}` : ""}${expiry}`;
   const writer = versions.writerOf(replaced);
   const isKnown = before.some((step) =>
     step.type === "scan" ? step.pairs.has(key) : "value" in step && step.key === key,
@@ -115,5 +115,5 @@ function describeWrite(
   if (writer === undefined || isKnown) return text;
   const name = versions.nameOf(writer);
   if (replaced?.type === "delete") return `${text} (not read; ${name} had deleted it)`;
-  return old ? `${text} (not read; it was ${valueText(old, value)} from ${name})` : text;
+  return old ? `${text} (not read; it was ${storedText(key, old, value)} from ${name})` : text;
 }

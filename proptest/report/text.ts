@@ -9,6 +9,7 @@ import { afterTuple } from "../../client/typed/tuple.ts";
 import { codecs } from "../../client/typed/codecs.ts";
 import { printable, printableLines } from "../../runtime/printable.ts";
 import { clientKeyText } from "../../sim/base/trace/key-text.ts";
+import { collectionOfEntry } from "../../sim/frontends/proptest/collection-keys.ts";
 import { copyOf, type Value } from "./activity.ts";
 
 const MAX_LENGTH = 100;
@@ -45,6 +46,13 @@ export function valueText(value: Value | undefined, other?: Value): string {
   const isLate = compared !== text && same > 2 * CONTEXT;
   const shown = isLate ? `${text.slice(0, CONTEXT)}…${text.slice(same - CONTEXT)}` : text;
   return `${cut(shown)} (${value.length} bytes)`;
+}
+
+/** As `valueText`. The value of an index's entry is the key of a record, without its prefix. */
+export function storedText(key: Key, value: Value | undefined, other?: Value): string {
+  const prefix = collectionOfEntry(key);
+  if (prefix === undefined || value === undefined) return valueText(value, other);
+  return `record ${keyText((prefix + keyFromBytes(value.bytes)) as Key)}`;
 }
 
 function wholeText({ bytes, length }: Value): string {

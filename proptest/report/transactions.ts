@@ -5,6 +5,7 @@
 import { type BytesLike, bytesOf, keyOf } from "../../client/core/bytes.ts";
 import type { TransactionFacts } from "../../client/core/ports.ts";
 import type { Body } from "../../client/core/txn/retries.ts";
+import { ignoresLocks } from "../../client/core/reads/internals.ts";
 import type { Snapshot } from "../../client/core/reads/snapshot.ts";
 import type { Transaction } from "../../client/core/txn/transaction.ts";
 import type { PutOptions } from "../../client/core/writes/transaction-options.ts";
@@ -12,7 +13,7 @@ import type { TxnClient } from "../../client/core/txn/txn-client.ts";
 import { callFaults } from "../../sim/frontends/proptest/calls/call-faults.ts";
 import type { CallLine } from "../../sim/frontends/proptest/calls/targets.ts";
 import { isBesideRecords } from "../../sim/frontends/proptest/collection-keys.ts";
-import { captureStack } from "../callers.ts";
+import { type CallStack, captureStack } from "../callers.ts";
 import { currentLine } from "../clients.ts";
 import { inside, withContext } from "../context.ts";
 import { type Activity, copyOf } from "./activity.ts";
@@ -20,33 +21,40 @@ import { fixed, noting, recordReads } from "./reads.ts";
 import { type Recording, replace } from "./recording.ts";
 import { recordWatches } from "./watches.ts";
 
-/** The methods of a client that begin transactions. */
-const BEGINNING = [
-  "begin",
-  "transaction",
-  "transactionWithCommitTs",
-  "put",
-  "delete",
-  "deleteRange",
-];
+/** The methods of a client that run one transaction, again after each conflict. */
+const RETRYING = ["transaction", "transactionWithCommitTs", "put", "delete"];
 
 const activities = new WeakMap<Transaction, Activity>();
+/** For each call of a `RETRYING` method, which is known by its stack, the latest attempt. */
+const attempts = new WeakMap<CallStack, Activity | undefined>();
+
+/** The transaction whose function is running. */
+function enclosing(): Activity | undefined {
+  const stack = inside.getStore()?.stack;
+  const attempt = stack && attempts.get(stack);
+  return attempt?.state === "open" ? attempt : undefined;
+}
 
 export function recordClient(recording: Recording, process: string, client: TxnClient): void {
-  recordReads(recording, client, () => recording.begin("call", process, client, captureStack()));
+  recordReads(recording, client, () =>
+    Object.assign(recording.begin("call", process, client, captureStack()), {
+      within: enclosing(),
+    }),
+  );
   const notingErrors =
     (body: Body<unknown>): Body<unknown> =>
     (t) =>
       noting(recording, activities.get(t)!, "its body", (async () => await body(t))());
-  for (const method of [...BEGINNING, "snapshot", "timestamp"]) {
+  for (const method of [...RETRYING, "begin", "deleteRange", "snapshot", "timestamp"]) {
     recording.wrap<unknown[], unknown>(client, method, async (proceed, ...args) => {
-      const stack = captureStack();
+      const [stack, within] = [captureStack(), enclosing()];
+      if (RETRYING.includes(method)) attempts.set(stack, undefined);
       if (typeof args[0] === "function") args[0] = notingErrors(args[0] as Body<unknown>);
       try {
         // A transaction is created later, and finds the stack in its context.
         const result = await withContext({ stack }, () => proceed(...args));
         if (method === "snapshot")
-          recordSnapshot(recording, process, result as Snapshot).stack = stack;
+          Object.assign(recordSnapshot(recording, process, result as Snapshot), { stack, within });
         return result;
       } catch (error) {
         if (recording.isNewError(error))
@@ -68,7 +76,10 @@ export function recordSnapshot(
   recordReads(recording, snapshot, () => activity);
   replace<[bigint], Snapshot>(snapshot, "at", (proceed, timestamp) => {
     const other = proceed(timestamp);
-    recordSnapshot(recording, process, other).stack = captureStack();
+    // A collection makes a plain copy of a snapshot for its own checks of an index.
+    if (timestamp === snapshot.timestamp && !ignoresLocks(snapshot)) return other;
+    const { within } = activity;
+    Object.assign(recordSnapshot(recording, process, other), { stack: captureStack(), within });
     return other;
   });
   return activity;
@@ -84,6 +95,10 @@ export function recordTransaction(
   const here = inside.getStore();
   const activity = recording.begin("transaction", process, t, here?.stack);
   activities.set(t, activity);
+  if (here?.stack !== undefined && attempts.has(here.stack)) {
+    activity.repeats = attempts.get(here.stack);
+    attempts.set(here.stack, activity);
+  }
   activity.isolation = options.isolation ?? "serializable";
   if (options.isolation !== "read_committed") activity.readTs = t.startTs;
   activity.startTimestamps = lockTs === undefined ? [t.startTs] : [lockTs, t.startTs];

@@ -54,6 +54,10 @@ export class Versions {
     return this.#names.get(activity)!;
   }
 
+  has(activity: Activity): boolean {
+    return this.#names.has(activity);
+  }
+
   writerOf(version: ArchivedVersion | undefined): Activity | undefined {
     return version && this.#transactions.get(version.startTs);
   }

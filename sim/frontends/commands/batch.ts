@@ -75,7 +75,7 @@ export async function runBatch(
   const ordered = summaries.sort((a, b) => placeOf(a) - placeOf(b));
   host.write(`\n${summaryTable(ordered, command.scenarios)}\n`);
   const skips = ordered.flatMap((one) => one.skips ?? []);
-  host.write(skipsText(skips, SHOWN_REASONS));
+  if (command.areFiles !== true) host.write(skipsText(skips, SHOWN_REASONS));
   const withheld = ordered.flatMap((one) => one.withheld ?? []);
   host.write(withheldText(withheld, SHOWN_REASONS));
   const missed = ordered.flatMap((one) => one.missed ?? []).map((name) => [name, 1] as const);
