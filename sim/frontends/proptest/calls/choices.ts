@@ -12,6 +12,8 @@ export interface Target extends Pick<RequestFault, "client" | "site" | "number">
   readonly request: Request;
   readonly atUs: number;
   readonly canCrash: boolean;
+  /** Whether the process starts again after a crash. */
+  readonly restarts: boolean;
   /** Counts the process's requests of this source and kind, from 1. */
   readonly rank: number;
   /** Equal for a request and its retries. */

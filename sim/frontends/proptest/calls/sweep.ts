@@ -51,9 +51,9 @@ const MAX_CHANCE = 0.85;
 
 const PACES: readonly Pace[] = [
   { strength: 1.2, rampWrites: 0 },
-  { strength: 0.5, rampWrites: 0 },
-  { strength: 1.5, rampWrites: 10 },
-  { strength: 1.5, rampWrites: 40 },
+  { strength: 0.4, rampWrites: 0 },
+  { strength: 1.5, rampWrites: 12 },
+  { strength: 1.5, rampWrites: 50 },
 ];
 
 /** A crash ends the work of a process that does not restart, so some runs have few. */
@@ -70,6 +70,15 @@ const NEW_FAULT = 8;
 const AT_ANSWER = 2;
 /** A prewrite's faults leave no doubt if a commit request must follow. */
 const BEFORE_COMMIT = 0.3;
+/**
+ * A process that does not restart has only one crash, which its first lines must not always get.
+ */
+const FINAL_CRASH = 0.3;
+/**
+ * The chance that a run spares some of its processes, and that it spares one of them. A consumer
+ * reaches its lines only if some producer gets through all of its own.
+ */
+const [SPARING_RUNS, SPARED_PROCESSES] = [500_000, 500_000];
 
 /** Undefined unless the run sweeps. */
 export function drawingSweep(
@@ -82,7 +91,21 @@ export function drawingSweep(
   if (swept.length === 0 || !chance(ofRun, SWEEPING_RUNS)) return undefined;
   const isSteady = (name: CallFaultName): boolean =>
     !swept.includes(name) && (mix.isSlow || name !== "interleavings");
-  return { draw: sweeping(decisions, swept, pace, mix), steady: names.filter(isSteady) };
+  const all = sweeping(decisions, swept, pace, mix);
+  const draw = chance(ofRun, SPARING_RUNS) ? sparingProcesses(decisions, all) : all;
+  return { draw, steady: names.filter(isSteady) };
+}
+
+/** A process is spared only while another one has sent a request and is not. */
+function sparingProcesses(decisions: Decisions, draw: Draw): Draw {
+  const random = quickRandom();
+  let hasVictim = false;
+  return (target) => {
+    random.reseed(baseOf(decisions, `fault/sweep/${target.client}`), 0);
+    const isSpared = chance(random, SPARED_PROCESSES);
+    hasVictim ||= !isSpared && target.canCrash;
+    return isSpared && hasVictim ? undefined : draw(target);
+  };
 }
 
 function sweeping(
@@ -122,7 +145,10 @@ function sweeping(
       random,
       kinds.map((one) => [weights[one]!, one] as const),
     );
-    const weight = weightOf(target, name) * (request.needsCommit === true ? BEFORE_COMMIT : 1);
+    const weight =
+      weightOf(target, name) *
+      (request.needsCommit === true ? BEFORE_COMMIT : 1) *
+      (name === "call-crashes" && !target.restarts ? FINAL_CRASH : 1);
     const share = Math.min(MAX_CHANCE, strength * due) * weight;
     if (!chance(random, Math.floor(CERTAIN * share))) return undefined;
     const choice = pickWeighted(

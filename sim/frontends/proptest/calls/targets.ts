@@ -112,6 +112,7 @@ export class Targets {
       sinceWrite: counts.sinceWrite++,
       request,
       canCrash: guest?.crash !== undefined,
+      restarts: guest?.restarts === true,
       held,
       atUs: this.#world.timeUs,
     };

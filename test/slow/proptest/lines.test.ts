@@ -1,0 +1,151 @@
+import { runInThisContext } from "node:vm";
+import * as fc from "fast-check";
+import * as assert from "uvu/assert";
+import { ClientError, Coverage, simulate, simulateEachFault, type Simulation } from "rutile/sim";
+import { arbitraryScenario } from "rutile/sim/fast-check";
+import { suite } from "../../harness.ts";
+import { failureOf, SMALL } from "../../rig/proptest/programs.ts";
+import { project } from "../../rig/proptest/project.ts";
+import { detailsOf } from "../../rig/proptest/run-details.ts";
+import { wideService } from "../../rig/proptest/wide-service.ts";
+
+const test = suite("the lines of a program");
+
+const FAULTS = ["call-failures", "call-crashes"] as const;
+
+const programOf = (source: string, filename = "/shop/shop.js") =>
+  runInThisContext(source, { filename }) as (sim: Simulation) => Promise<void>;
+
+/** The part of the coverage's text that lists lines. */
+const linesOf = (coverage: Coverage): string[] =>
+  String(coverage)
+    .split("\n")
+    .filter((line) => / never met |\.[jt]s:/.test(line))
+    .map((line) => line.trim().replace(/[^ (]*[\\/]/, ""));
+
+test("a rare delete among 30 lines loses its message within 20 runs, and again alone", async () => {
+  const body = wideService(true);
+  const property = fc.property(arbitraryScenario(), async (world) => {
+    await simulate(body, world);
+  });
+  const details = await detailsOf(property, { numRuns: 20, seed: 1, endOnFailure: true });
+  const { message } = details.errorInstance as Error;
+  assert.match(message, /^message \d+ is lost/);
+  const options = JSON.parse(/To reproduce: (.*)/.exec(message)![1]!) as object;
+  const log = (text: string): string[] => text.split("\n").filter((line) => /^ *\d/.test(line));
+  assert.equal(log((await failureOf(body, options)).message), log(message));
+});
+
+test("a rare branch of a busy transaction gets far more than its share of the faults", async () => {
+  const failures = { usual: 0, rare: 0 };
+  const body = async ({ txn }: Simulation): Promise<void> => {
+    for (let i = 0; i < 30; i++) {
+      await txn
+        .transaction((t) => {
+          if (i === 20) return t.delete("refund");
+          return t.put("sale", `${i}`);
+        })
+        .catch(() => (failures[i === 20 ? "rare" : "usual"] += 1));
+    }
+  };
+  for (let seed = 1; seed <= 12; seed++)
+    await simulate(body, { ...SMALL, seed, faults: ["call-failures"] });
+  assert.ok(failures.rare > (2 * failures.usual) / 29, JSON.stringify(failures));
+});
+
+test("a quick failure has the error of a timeout, and spares a call with a longer one", async () => {
+  const strike = {
+    type: "at_request",
+    client: "process 1",
+    site: "prewrite key",
+    number: 1,
+    request: "",
+    action: "cut",
+    moment: "answer",
+    until: "quick failure",
+  } as const;
+  const strikes = [{ name: "fault/cut", atUs: 0, lastsUs: 65_000_000, strike }];
+  const schedule = { drawn: [], strikes, fates: [] };
+  const outcomeWith = async (timeoutMs?: number): Promise<unknown> => {
+    const body = async ({ txn, nowMs, heal }: Simulation): Promise<unknown> => {
+      const fromMs = nowMs();
+      const error = await txn.put("key", "x", { timeoutMs }).catch((thrown: unknown) => thrown);
+      const isQuick = nowMs() - fromMs < 1000;
+      await heal();
+      return [error instanceof ClientError && error.reason, isQuick, !!(await txn.get("key"))];
+    };
+    return (await simulate(body, { ...SMALL, schedule })).value;
+  };
+  assert.equal(await outcomeWith(), ["undetermined", true, true]);
+  assert.equal(await outcomeWith(300_000), [false, false, true]);
+});
+
+test("a pass names the lines that no fault could strike, and not their helper", async () => {
+  const { coverage } = await simulateEachFault(
+    programOf(`async (sim) => {
+      const save = async (txn, key) => { await 0; await txn.put(key, "x").catch(String); };
+      await sim.process(async function order({ txn }) { await save(txn, "order"); });
+      await save(sim.txn, "admin");
+      await sim.heal();
+      await sim.process(async function relay({ txn }) { await save(txn, "mail"); });
+      await sim.txn.get("order");
+    }`),
+    { faults: FAULTS, setup: ({ txn }) => txn.put("stock", "x") },
+  );
+  assert.equal(linesOf(coverage), [
+    "2 lines never met a crash:",
+    "shop.js:4, which ran only in the first process",
+    "relay (shop.js:6), which ran only after heal()",
+    "1 line never met an unknown outcome:",
+    "relay (shop.js:6), which ran only after heal()",
+  ]);
+});
+
+test("a loaded TypeScript service has its source lines, also within a transaction", async () => {
+  const service = project({
+    "service.ts": `interface Padding {
+      unused: string;
+    }
+    export async function sell(txn: any, isRefund: boolean): Promise<void> {
+      await txn.transaction(async function body(t: any) {
+        await t.put("sale", "x");
+        if (isRefund) await t.delete("refund");
+      }).catch(String);
+    }`,
+  });
+  const { coverage } = await simulateEachFault(
+    ({ process, heal }) =>
+      process(async ({ load, txn }) => {
+        const { sell } = await load<{ sell: (...given: unknown[]) => Promise<void> }>(service);
+        for (const isRefund of [false, true]) {
+          if (isRefund) await heal();
+          await sell(txn, isRefund);
+        }
+      }),
+    { faults: ["call-failures"] },
+  );
+  assert.equal(linesOf(coverage), [
+    "1 line never met an unknown outcome:",
+    "body (service.ts:7), which ran only after heal()",
+  ]);
+});
+
+test("a seed has the same faults in another folder, and if its service is a package", async () => {
+  const source = `async ({ txn, raw }) => {
+    for (let i = 0; i < 4; i++) {
+      await txn.put("a", "x" + i).catch(String);
+      if (i === 2) await raw.put("b", "x").catch(String);
+    }
+  }`;
+  for (let seed = 1; seed <= 4; seed++) {
+    const traces = new Set<string>();
+    for (const file of ["/shop/a.js", "/other/checkout/b.js", "/app/node_modules/shop/c.js"]) {
+      const service = programOf(source, file);
+      const body = (sim: Simulation): Promise<void> => service(sim);
+      traces.add((await simulate(body, { ...SMALL, seed, faults: FAULTS })).trace);
+    }
+    assert.is(traces.size, 1);
+  }
+});
+
+test.run();
