@@ -71,7 +71,9 @@ export interface CallStack {
 const CAPTURED_FRAMES = 32;
 const SHOWN_FRAMES = 2;
 
-export function captureStack(frames: number = CAPTURED_FRAMES): CallStack {
+export const captureStack = (): CallStack => captureFrames(CAPTURED_FRAMES);
+
+export function captureFrames(frames: number): CallStack {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = frames;
   const captured = new Error("a call of a client");

@@ -6,7 +6,7 @@ import { clientOfCaller, share } from "../client/node/override.ts";
 import { observer } from "../client/node/tracing.ts";
 import type { Caller, CallLine } from "../sim/frontends/proptest/calls/targets.ts";
 import { lifeOf } from "../sim/frontends/proptest/supervisor.ts";
-import { callPath, captureStack } from "./callers.ts";
+import { callPath, captureFrames } from "./callers.ts";
 import { inside, withContext } from "./context.ts";
 import type { SimulatedProcess } from "../sim/frontends/proptest/first-process.ts";
 
@@ -53,7 +53,10 @@ const lines = new WeakMap<object, Map<string, CallLine>>();
 
 export function currentLine(): CallLine {
   const known = lines.getOrInsertComputed(inside.getStore()?.simulation ?? lines, () => new Map());
-  return known.getOrInsertComputed(callPath(), (path) => ({ path, stack: captureStack(Infinity) }));
+  return known.getOrInsertComputed(callPath(), (path) => ({
+    path,
+    stack: captureFrames(Infinity),
+  }));
 }
 
 export const caller: Caller = {

@@ -21,7 +21,7 @@ const linesOf = (coverage: Coverage): string[] =>
   String(coverage)
     .split("\n")
     .filter((line) => / never met |\.[jt]s:/.test(line))
-    .map((line) => line.trim().replace(/[^ (]*[\\/]/, ""));
+    .map((line) => line.trim().replace(/[^(]*[\\/]/, ""));
 
 test("a rare delete among 30 lines loses its message within 20 runs, and again alone", async () => {
   const body = wideService(true);
@@ -65,7 +65,7 @@ test("a quick failure has the error of a timeout, and spares a call with a longe
     until: "quick failure",
   } as const;
   const strikes = [{ name: "fault/cut", atUs: 0, lastsUs: 65_000_000, strike }];
-  const schedule = { drawn: [], strikes, fates: [] };
+  const schedule = { drawn: [], strikes, fates: [], operations: [] };
   const outcomeWith = async (timeoutMs?: number): Promise<unknown> => {
     const body = async ({ txn, nowMs, heal }: Simulation): Promise<unknown> => {
       const fromMs = nowMs();

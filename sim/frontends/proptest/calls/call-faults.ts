@@ -11,7 +11,7 @@ import { HeldWrites } from "./held-writes.ts";
 import { noteUse } from "./line-uses.ts";
 import { reachedIn } from "./outcomes.ts";
 import { describeRequest, type Request } from "./requests.ts";
-import { drawingSweep } from "./sweep.ts";
+import { withSweep } from "./sweep.ts";
 import { type Caller, Targets } from "./targets.ts";
 import { type Access, Waits } from "./waits.ts";
 
@@ -36,7 +36,7 @@ export class CallFaults {
   readonly #targets: Targets;
   #caller: Caller | undefined;
   #planned: readonly AimedFault[] = [];
-  #draws: readonly Draw[] = [];
+  #draw: Draw = () => undefined;
   #onTarget: ((target: Target) => void) | undefined;
   #changedUs = 0;
   #names: readonly CallFaultName[] = [];
@@ -60,11 +60,12 @@ export class CallFaults {
     this.#planned = strikes.filter((one): one is AimedFault => isRequestFault(one.strike));
     const hasTime = (): boolean => this.#world.timeUs - this.waits.totalUs < (limitMs * 1000) / 2;
     const drawn = [...new Set(names)].filter((name) => isDrawn(decisions, `fault/${name}`));
-    const sweep = drawingSweep(decisions, drawn);
-    const steady = (sweep?.steady ?? drawn).map((name) =>
+    const draws = drawn.map((name) =>
       drawingFaults(decisions, name, drawingExcess(decisions, hasTime)),
     );
-    this.#draws = sweep === undefined ? steady : [sweep.draw, ...steady];
+    this.#draw = withSweep(decisions, drawn, (target) =>
+      draws.reduce<AimedFault | undefined>((one, draw) => one ?? draw(target), undefined),
+    );
     this.#names = names;
     this.#onTarget = onTarget;
     this.#caller = caller;
@@ -128,10 +129,7 @@ export class CallFaults {
     );
     if (planned !== undefined)
       return { ...planned, strike: { ...planned.strike, request: describeRequest(request) } };
-    return this.#draws.reduce<AimedFault | undefined>(
-      (one, draw) => one ?? draw(target),
-      undefined,
-    );
+    return this.#draw(target);
   }
 
   noteAccess(client: Client, access: Access): void {

@@ -9,13 +9,13 @@ import { CERTAIN, chance, pick, pickWeighted, quickRandom } from "../../../base/
 import type { CallFaultName } from "../faults.ts";
 import { type Choice, choicesOf, faultOf, type Target } from "./choices.ts";
 import { type Draw, weightOf } from "./draws.ts";
-import { isLibraryWork, isWrite } from "./requests.ts";
+import { isLibraryWork, isWrite, type Request } from "./requests.ts";
 
 interface Mix {
   readonly weights: Readonly<Partial<Record<CallFaultName, number>>>;
   /**
-   * Whether calls fail only at their timeouts, and requests are held. That lets leases end, but
-   * leaves time for few faults in a test that heals after some seconds.
+   * Whether calls fail only at their timeouts, and the steady draws never rest. That lets leases
+   * end, but leaves time for few faults in a test that heals after some seconds.
    */
   readonly isSlow: boolean;
 }
@@ -38,14 +38,10 @@ interface Visits {
   readonly faults: Choice[];
 }
 
-export interface Sweep {
-  readonly draw: Draw;
-  /** The kinds of fault that the run draws at a constant rate beside its sweep. */
-  readonly steady: readonly CallFaultName[];
-}
-
-/** The chance that a run sweeps, in millionths. The others repeat faults at a constant rate. */
+/** The chance that a run sweeps, in millionths. The others have only the steady draws. */
 const SWEEPING_RUNS = 750_000;
+/** The steady draws begin after at least so many writes in a row from known lines. */
+const SETTLING_WRITES = 4;
 /** Even the first call of a line sometimes passes, so that the run reaches the lines after it. */
 const MAX_CHANCE = 0.85;
 
@@ -80,21 +76,37 @@ const FINAL_CRASH = 0.3;
  */
 const [SPARING_RUNS, SPARED_PROCESSES] = [500_000, 500_000];
 
-/** Undefined unless the run sweeps. */
-export function drawingSweep(
+/** Puts a sweep before the `steady` draws, if the run has one. */
+export function withSweep(
   decisions: Decisions,
   names: readonly CallFaultName[],
-): Sweep | undefined {
+  steady: Draw,
+): Draw {
   const ofRun = seededDraws(decisions, "fault/sweep");
   const [pace, mix] = [pick(ofRun, PACES), pick(ofRun, MIXES)];
   const swept = names.filter((name) => name in mix.weights);
-  if (swept.length === 0 || !chance(ofRun, SWEEPING_RUNS)) return undefined;
-  const isSteady = (name: CallFaultName): boolean =>
-    !swept.includes(name) && (mix.isSlow || name !== "interleavings");
+  if (swept.length === 0 || !chance(ofRun, SWEEPING_RUNS)) return steady;
   const all = sweeping(decisions, swept, pace, mix);
-  const draw = chance(ofRun, SPARING_RUNS) ? sparingProcesses(decisions, all) : all;
-  return { draw, steady: names.filter(isSteady) };
+  const sweep = chance(ofRun, SPARING_RUNS) ? sparingProcesses(decisions, all) : all;
+  const lines = new Set<number | undefined>();
+  let sinceNewLine = 0;
+  return (target) => {
+    const { request } = target;
+    if (isWrite(request)) {
+      const { size } = lines;
+      for (const source of sourcesOf(request)) lines.add(source);
+      sinceNewLine = lines.size > size ? 0 : sinceNewLine + 1;
+    }
+    // Once the program only repeats its lines, a bug may need a fault at one call of many.
+    const isSettled = sinceNewLine >= Math.max(SETTLING_WRITES, lines.size);
+    return sweep(target) ?? (isSettled || mix.isSlow ? steady(target) : undefined);
+  };
 }
+
+const sourcesOf = ({ source, writers = [] }: Request): (number | undefined)[] => [
+  source,
+  ...writers,
+];
 
 /** A process is spared only while another one has sent a request and is not. */
 function sparingProcesses(decisions: Decisions, draw: Draw): Draw {
@@ -120,7 +132,7 @@ function sweeping(
   /** Returns the line that is most due, and the share of the run's writes that it has sat out. */
   const visit = ({ request }: Target): { readonly line: Visits; readonly due: number } => {
     if (isWrite(request)) writes += 1;
-    const lines = [request.source, ...(request.writers ?? [])].map((source) => {
+    const lines = sourcesOf(request).map((source) => {
       const line = byLine.getOrInsertComputed(`${source} ${request.kind}`, () => ({
         number: byLine.size,
         count: 0,
