@@ -11,6 +11,8 @@ import type { Versions } from "./versions.ts";
 
 export interface Entry {
   readonly line: string;
+  /** The same before it was formatted. */
+  readonly logged: Line;
   readonly activity?: Activity;
   /** Set if the run's own log has no line for the activity. */
   readonly isAdded?: boolean;
@@ -41,19 +43,35 @@ export function entriesOf(
     if (startTs !== undefined) {
       const line = commitLines(world).get(startTs)!;
       const isUncertain = transactionAuthors(world).get(startTs)?.reported.type === "nothing";
-      atLine.set(line, { line: formatLine(line), activity, isUncertain });
+      atLine.set(line, { line: formatLine(line), logged: line, activity, isUncertain });
       continue;
     }
     const text = `${process}: ${headOf(activity)}`;
-    const line = formatLine({ timeUs: last.timeUs, topic: "client", text });
-    const entry = { line, activity, isAdded: true, isUncertain: state === "committing" };
+    const logged: Line = { timeUs: last.timeUs, topic: "client", text };
+    const entry = {
+      line: formatLine(logged),
+      logged,
+      activity,
+      isAdded: true,
+      isUncertain: state === "committing",
+    };
     before.getOrInsertComputed(Math.min(last.lines, lines.length), () => []).push(entry);
   }
   const merged = lines.flatMap((line, index) => [
     ...(before.get(index) ?? []),
-    ...(hiddenLines.has(line) ? [] : [atLine.get(line) ?? { line: formatLine(line) }]),
+    ...(hiddenLines.has(line)
+      ? []
+      : [atLine.get(line) ?? { line: formatLine(line), logged: line }]),
   ]);
   return [...merged, ...(before.get(lines.length) ?? [])];
+}
+
+/** The entry as one line of a timeline's log, with its details below its text. */
+export function loggedWithDetails(entry: Entry, versions: Versions): Line {
+  const details = linesOf(entry, versions)
+    .slice(1)
+    .map((line) => line.slice(INDENT.length));
+  return { ...entry.logged, text: [entry.logged.text, ...details].join("\n") };
 }
 
 function headOf({ kind, state, steps }: Activity): string {

@@ -19,7 +19,7 @@ import type { Guard } from "../guard.ts";
 import { type Activity, isLibrarys, keysOf, writtenBy } from "./activity.ts";
 import { Concern, lastReadsOf } from "./concern.ts";
 import { describeCycle, findCycle } from "./cycles.ts";
-import { entriesOf, linesOf } from "./entries.ts";
+import { entriesOf, linesOf, loggedWithDetails } from "./entries.ts";
 import { excerptOf } from "./excerpt.ts";
 import { namedRecord } from "./named-record.ts";
 import { type BrokenInvariant, checkInvariant } from "./invariant.ts";
@@ -133,6 +133,15 @@ export class Review implements Reviewer, Explainer {
       .flatMap(({ text }) => /^(process \d+) ends with an error$/.exec(text)?.[1] ?? [])
       .at(-1);
     return this.#report(lines, problem, checker ?? "process 1", "the error's `story`");
+  }
+
+  detailedLog(lines: readonly Line[]): Line[] {
+    const { world } = this.#recording;
+    const { activities, hidden } = this.#usersWork(this.#broken?.commitTs ?? 0n);
+    const versions = new Versions(world, activities);
+    return entriesOf(world, lines, activities, hidden).map((one) =>
+      loggedWithDetails(one, versions),
+    );
   }
 
   /** `source` names the place that has the events which the excerpt leaves out. */

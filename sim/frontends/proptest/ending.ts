@@ -2,6 +2,7 @@
  * What comes after a program: its processes stop, faults end, the cluster must recover, and what
  * its stores hold is held against what the program was told.
  */
+import type { Line } from "../../base/trace/trace.ts";
 import { passed, violated } from "../../checkers/verdict.ts";
 import { isOver, pollUntil } from "../../kernel/loop.ts";
 import { converge, heal } from "../../liveness/phase.ts";
@@ -26,6 +27,8 @@ export interface Finding {
 
 /** The host's checks of a program's calls and commits. */
 export interface Reviewer {
+  /** The log with the transactions of the program, their source lines and their steps. */
+  detailedLog(lines: readonly Line[]): Line[];
   /** Called before the first process starts. */
   start(world: World): void;
   /** Called after `conclude`. Returns what is wrong with the program, if anything is. */

@@ -1,4 +1,5 @@
 /** The picture of a simulation that has failed, up to now, with the failure marked in it. */
+import type { Line } from "../../base/trace/trace.ts";
 import { violated } from "../../checkers/verdict.ts";
 import { encodeTimeline } from "../../runs/timeline/codec.ts";
 import { develop } from "../../runs/timeline/assemble.ts";
@@ -16,13 +17,14 @@ export function pictureOf(
   world: World,
   timeline: Recorder,
   problem: string,
+  lines: Line[],
   at?: Moment,
 ): Uint8Array {
   const { trace, checks } = world;
   // For the engine nothing is violated, and the run goes on.
   const marked = {
     ...world,
-    trace: { ...trace, lines: trace.lines.slice(), onLine: undefined },
+    trace: { ...trace, lines, onLine: undefined },
     checks: { ...checks },
   };
   const about = at?.process === undefined ? {} : { nodes: [at.process] };

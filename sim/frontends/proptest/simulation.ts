@@ -150,7 +150,9 @@ export async function runSimulation<T>(
   const { length } = trace.lines;
   const endUs = world.timeUs;
   const draw = (text: string | undefined, at?: Moment): Uint8Array | undefined =>
-    timeline === undefined || text === undefined ? undefined : pictureOf(world, timeline, text, at);
+    timeline === undefined || text === undefined
+      ? undefined
+      : pictureOf(world, timeline, text, reviewer.detailedLog(trace.lines), at);
   const atEnd = draw(problemOf(end) ?? watch.caught?.message);
   course.endCallFaults();
   const violation = await conclude(world);

@@ -3,6 +3,9 @@ import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { ClientError, Coverage, simulate, simulateEachFault, type Simulation } from "rutile/sim";
 import { arbitraryScenario } from "rutile/sim/fast-check";
+import { decisionsOf } from "../../../sim/base/decisions/decisions.ts";
+import type { Target } from "../../../sim/frontends/proptest/calls/choices.ts";
+import { withSweep } from "../../../sim/frontends/proptest/calls/sweep.ts";
 import { suite } from "../../harness.ts";
 import { failureOf, SMALL } from "../../rig/proptest/programs.ts";
 import { project } from "../../rig/proptest/project.ts";
@@ -36,21 +39,18 @@ test("a rare delete among 30 lines loses its message within 20 runs, and again a
   assert.equal(log((await failureOf(body, options)).message), log(message));
 });
 
-test("a rare branch of a busy transaction gets far more than its share of the faults", async () => {
-  const failures = { usual: 0, rare: 0 };
-  const body = async ({ txn }: Simulation): Promise<void> => {
-    for (let i = 0; i < 30; i++) {
-      await txn
-        .transaction((t) => {
-          if (i === 20) return t.delete("refund");
-          return t.put("sale", `${i}`);
-        })
-        .catch(() => (failures[i === 20 ? "rare" : "usual"] += 1));
+test("a sweep gives a rare write in a busy transaction a chance many times as high", () => {
+  const faults = { usual: 0, rare: 0 };
+  for (let seed = 1; seed <= 200; seed++) {
+    const draw = withSweep(decisionsOf(String(seed)), FAULTS, () => undefined);
+    for (let i = 0; i < 100; i++) {
+      const isRare = i === 80;
+      const request = { kind: "prewrite", keys: ["key"], source: 0, writers: [isRare ? 2 : 1] };
+      const target = { client: "process 2", request, canCrash: true, restarts: true };
+      if (draw(target as unknown as Target) !== undefined) faults[isRare ? "rare" : "usual"] += 1;
     }
-  };
-  for (let seed = 1; seed <= 12; seed++)
-    await simulate(body, { ...SMALL, seed, faults: ["call-failures"] });
-  assert.ok(failures.rare > (2 * failures.usual) / 29, JSON.stringify(failures));
+  }
+  assert.ok(faults.rare > 80 && faults.rare > (10 * faults.usual) / 99, JSON.stringify(faults));
 });
 
 test("a quick failure has the error of a timeout, and spares a call with a longer one", async () => {

@@ -27,6 +27,11 @@ interface Pace {
    * After so many writes the run has half its strength, so that it can get past its first lines.
    */
   readonly rampWrites: number;
+  /**
+   * Multiplies the chance of a crash in a process that does not restart. It has only one, which its
+   * first lines must not always get.
+   */
+  readonly finalCrash: number;
 }
 
 /** Mutable: the requests of one kind that a line has sent in this run, in any process. */
@@ -46,10 +51,10 @@ const SETTLING_WRITES = 4;
 const MAX_CHANCE = 0.85;
 
 const PACES: readonly Pace[] = [
-  { strength: 1.2, rampWrites: 0 },
-  { strength: 0.4, rampWrites: 0 },
-  { strength: 1.5, rampWrites: 12 },
-  { strength: 1.5, rampWrites: 50 },
+  { strength: 1.2, rampWrites: 0, finalCrash: 0.7 },
+  { strength: 0.4, rampWrites: 0, finalCrash: 0.7 },
+  { strength: 1.5, rampWrites: 12, finalCrash: 0.4 },
+  { strength: 1.5, rampWrites: 50, finalCrash: 0.4 },
 ];
 
 /** A crash ends the work of a process that does not restart, so some runs have few. */
@@ -66,10 +71,6 @@ const NEW_FAULT = 8;
 const AT_ANSWER = 2;
 /** A prewrite's faults leave no doubt if a commit request must follow. */
 const BEFORE_COMMIT = 0.3;
-/**
- * A process that does not restart has only one crash, which its first lines must not always get.
- */
-const FINAL_CRASH = 0.3;
 /**
  * The chance that a run spares some of its processes, and that it spares one of them. A consumer
  * reaches its lines only if some producer gets through all of its own.
@@ -123,7 +124,7 @@ function sparingProcesses(decisions: Decisions, draw: Draw): Draw {
 function sweeping(
   decisions: Decisions,
   swept: readonly CallFaultName[],
-  { strength, rampWrites }: Pace,
+  { strength, rampWrites, finalCrash }: Pace,
   { weights, isSlow }: Mix,
 ): Draw {
   const random = quickRandom();
@@ -160,7 +161,7 @@ function sweeping(
     const weight =
       weightOf(target, name) *
       (request.needsCommit === true ? BEFORE_COMMIT : 1) *
-      (name === "call-crashes" && !target.restarts ? FINAL_CRASH : 1);
+      (name === "call-crashes" && !target.restarts ? finalCrash : 1);
     const share = Math.min(MAX_CHANCE, strength * due) * weight;
     if (!chance(random, Math.floor(CERTAIN * share))) return undefined;
     const choice = pickWeighted(
