@@ -60,7 +60,8 @@ function writeText(step: Step): string | undefined {
   // A raw write is a remark with keys.
   if (step.type === "remark") return step.text();
   if (!isWrite(step)) return undefined;
-  return `${step.type} ${keyText(step.key)}${step.value ? ` = ${storedText(step.key, step.value)}` : ""}`;
+  const { type, key, value } = step;
+  return `${type} ${keyText(key)}${value ? ` = ${storedText(key, value)}` : ""}`;
 }
 
 /** Keys often have the plural. */

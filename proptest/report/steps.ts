@@ -107,7 +107,8 @@ function describeWrite(
   const replaced = versions.replacedBy(activity, key);
   const old = copyOf(valueAt(replaced, versions.commitTsOf(activity) ?? 0n));
   const expiry = typeof expireInMs === "number" ? `, expiring in ${expireInMs} ms` : "";
-  const text = `${type} ${keyText(key)}${value ? ` = ${storedText(key, value, old)}` : ""}${expiry}`;
+  const written = value ? ` = ${storedText(key, value, old)}` : "";
+  const text = `${type} ${keyText(key)}${written}${expiry}`;
   const writer = versions.writerOf(replaced);
   const isKnown = before.some((step) =>
     step.type === "scan" ? step.pairs.has(key) : "value" in step && step.key === key,

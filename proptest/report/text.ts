@@ -28,7 +28,10 @@ export function rangeText({ start, end }: KeyRange): string {
   if ([prefixEnd(start), afterTuple(start), afterRecords(start)].includes(end))
     return `prefix ${keyText(start)}`;
   // The option `after` appends a byte to a key. A tuple may end with such a byte itself.
-  const from = keyText(start).replace(/^(.*?)\+?\\x(?:00|ff)$|^/, (all, key: string) =>
+  // In a subspace, that key is itself a tuple and one more byte.
+  const shorter = start.slice(0, -1) as Key;
+  const first = start.endsWith("\xff\0") && keyText(shorter).endsWith("+\\xff") ? shorter : start;
+  const from = keyText(first).replace(/^(.*?)\+?\\x(?:00|ff)$|^/, (all, key: string) =>
     all === "" ? "from " : `after ${key}`,
   );
   if (end === EMPTY_KEY) return from;

@@ -46,8 +46,9 @@ export const wideService =
   async (sim: Simulation): Promise<void> => {
     const [accepted, sent] = [new Set<string>(), new Set<string>()];
     let requests = 0;
+    const isOpen = (): boolean => requests < REQUESTS;
     const serve = async (p: SimulatedProcess): Promise<void> => {
-      while (requests < REQUESTS) {
+      while (isOpen()) {
         const id = String((requests += 1));
         const order = async (): Promise<void> => {
           await outbox.put(p.txn, [id], 1);
@@ -67,7 +68,7 @@ export const wideService =
       }
     };
     const poll = async (p: SimulatedProcess): Promise<void> => {
-      for (; requests < REQUESTS; await p.sleep(1000)) await relay(p).catch(mayFail);
+      for (; isOpen(); await p.sleep(1000)) await relay(p).catch(mayFail);
     };
     const all = Promise.all([serve, serve, poll].map((one) => sim.process(one, { restart: true })));
     await Promise.race([all, sim.sleep(30_000)]);

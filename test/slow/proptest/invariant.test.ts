@@ -172,9 +172,14 @@ test("the timeline marks the commit that broke the invariant, also if the progra
   }, options);
   const film = /id="film">([^<]+)/.exec(readFileSync(options.html, "utf8"))![1]!;
   rmSync(folder, { recursive: true });
-  const { violation } = decode(gunzipSync(Buffer.from(film, "base64"))) as {
+  const { violation, lines } = decode(gunzipSync(Buffer.from(film, "base64"))) as {
     violation: { timeUs: number };
+    lines: unknown;
   };
+  assert.match(
+    JSON.stringify(lines),
+    /has succeeded\\nT1 .*?invariant\.test\..s:\d+.*?\\nput bad = x/,
+  );
   assert.ok(
     Math.abs(violation.timeUs / 1e6 - Number(/([\d.]+)s .*commit of bad/.exec(message)![1])) < 0.01,
   );

@@ -21,8 +21,11 @@ async function overbooked(book: (p: SimulatedProcess) => Promise<void>): Promise
   return (await failureOf(body, { ...SMALL, invariant })).message;
 }
 
-const STALE =
-  /Possible cause: (T\d) relies on a read outside it.*\n {2}T\d found no \["seats"\] index \["byFlight","LH1","process \d"\], and T\d wrote it before \1 committed/;
+const STALE = new RegExp(
+  String.raw`Possible cause: (T\d) relies on a read outside it.*\n` +
+    String.raw`  T\d found no \["seats"\] index \["byFlight","LH1","process \d"\], ` +
+    String.raw`and T\d wrote it before \1 committed`,
+);
 
 test("a separate read of an index is shown, and the collection's own work is not", async () => {
   const report = await overbooked(({ txn, name }) =>

@@ -71,7 +71,8 @@ test("a retry shows its own reads, and the key that it only locked", async () =>
   const report = await reportOf(({ process }) => Promise.all([process(claim), process(claim)]));
   shows(
     report,
-    /of job\/2, with only a lock on job\/1 has succeeded\nT3 .* claim .*\nget job\/1 = pro/,
+    /of job\/2, with only a lock on job\/1 has succeeded\nT3 .* claim .*\nT3 repeats T2: /,
+    /T3 repeats T2: .*\nget job\/1 = pro/,
   );
   assert.not.match(report, "cycle");
 });

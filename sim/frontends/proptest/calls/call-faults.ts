@@ -9,7 +9,7 @@ import { type Draw, drawingFaults } from "./draws.ts";
 import { drawingExcess } from "./excess.ts";
 import { HeldWrites } from "./held-writes.ts";
 import { noteUse } from "./line-uses.ts";
-import { reachedIn } from "./outcomes.ts";
+import type { Reached } from "./reached.ts";
 import { describeRequest, type Request } from "./requests.ts";
 import { withSweep } from "./sweep.ts";
 import { type Caller, Targets } from "./targets.ts";
@@ -108,8 +108,8 @@ export class CallFaults {
   }
 
   /** Tells the test's coverage of a read, or of a write that has taken effect. */
-  noteUse(client: Client, request: Request, fault: AimedFault | undefined): void {
-    noteUse(reachedIn(this.#world), request, this.#targets.linesOf(request), {
+  noteUse(reached: Reached, client: Client, request: Request, fault: AimedFault | undefined): void {
+    noteUse(reached, request, this.#targets.linesOf(request), {
       faults: this.#names,
       isHealed: !this.isOn,
       isFirstProcess: client === this.#world.clients[0],

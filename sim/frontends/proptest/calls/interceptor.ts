@@ -12,6 +12,7 @@ import type { Send } from "../../../workloads/async-client.ts";
 import { callOf } from "../../../workloads/calls.ts";
 import { type CallFaults, callFaults } from "./call-faults.ts";
 import type { AimedFault, Target } from "./choices.ts";
+import { reachedIn } from "./outcomes.ts";
 import { ProcessFaults } from "./process-faults.ts";
 import {
   describeRequest,
@@ -124,8 +125,7 @@ export class Interceptor {
       else if (action === "split") await this.#split(fault, call, request, options, send);
       else await process.apply(fault, request, options);
       // A write counts only once it has taken effect.
-      if (action === "crash" && !isWrite(request))
-        this.#faults.noteUse(this.#client, request, fault);
+      if (action === "crash" && !isWrite(request)) this.#noteUse(request, fault);
       await this.#whenRunning();
     }
     if (process.isCutOff || isAborted(options)) return LOST;
@@ -190,6 +190,10 @@ export class Interceptor {
     return this.process.isCutOff;
   }
 
+  #noteUse(request: Request, fault: AimedFault | undefined): void {
+    this.#faults.noteUse(reachedIn(this.#world), this.#client, request, fault);
+  }
+
   #noteOutcome(
     call: Call,
     request: Request,
@@ -210,7 +214,7 @@ export class Interceptor {
     }
     if (hasWritten && call.method === "KvCommit")
       this.#prewritten.delete(call.request.startVersion);
-    if (hasWritten || !isWrite(request)) this.#faults.noteUse(this.#client, request, fault);
+    if (hasWritten || !isWrite(request)) this.#noteUse(request, fault);
     this.process.noteAccess({ ...request, hasWritten });
   }
 }
