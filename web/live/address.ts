@@ -1,10 +1,10 @@
 /**
- * The address of a moment: a recording and the viewed time. It is the URL's fragment, and the
- * document holds it too, so that a saved copy opens at that moment.
+ * The address of a moment: a recording, its end and the viewed time. It is the URL's fragment, and
+ * the document holds it too, so that a saved copy opens at that moment.
  */
-import { type Play, type ReadPlay, readPlay, writePlay } from "../../sim/frontends/live/play.ts";
+import { type ReadPlay, readPlay, writePlay } from "../../sim/frontends/live/play.ts";
 import { element } from "../picture/element.ts";
-import type { Live, Now } from "./live.ts";
+import type { Live, Place } from "./live.ts";
 
 /** Some programs truncate longer URLs. */
 export const SAFE_ADDRESS = 60_000;
@@ -15,25 +15,29 @@ const KEEP_MS = 500;
 /** The id of the element that holds the address. */
 const HELD = "address";
 
-export const addressOf = (play: Play, atUs: number): string =>
-  `at=${Math.round(atUs)}&play=${encode(writePlay(play))}`;
+export const addressOf = ({ play, untilUs, atUs }: Place): string =>
+  `at=${Math.round(atUs)}&until=${Math.round(untilUs)}&play=${encode(writePlay(play))}`;
 
 export type ReadAddress =
   | { readonly type: "nothing" }
-  | { readonly type: "play"; readonly read: ReadPlay; readonly atUs: number };
+  | {
+      readonly type: "play";
+      readonly read: ReadPlay;
+      readonly atUs: number;
+      readonly untilUs: number;
+    };
 
 /** The address that the page was opened with. */
 export const firstAddress = (): string =>
   location.hash.slice(1) || (document.getElementById(HELD)?.textContent ?? "");
 
 /** Returns a function to call after each change. It keeps the address at the viewed time. */
-export function addressKeeper(live: Live): (now: Now) => void {
+export function addressKeeper(live: Live): () => void {
   let timer: ReturnType<typeof setTimeout> | undefined;
-  let latest: Now;
   let fitted = true;
   const keep = (): void => {
     timer = undefined;
-    const address = addressOf(live.play(), latest.atUs);
+    const address = addressOf(live.place());
     document.getElementById(HELD)!.textContent = address;
     const fits = address.length <= MOST_ADDRESS;
     // An address without the later actions would pass for the whole run.
@@ -41,21 +45,20 @@ export function addressKeeper(live: Live): (now: Now) => void {
     if (fitted && !fits) live.say("The run is too long for an address. Use Save to keep it.", true);
     fitted = fits;
   };
-  return (now) => {
-    latest = now;
+  return () => {
     timer ??= setTimeout(keep, KEEP_MS);
   };
 }
 
 /** Downloads the page as one file that opens at this moment of the run. */
-export function savePage(play: Play, atUs: number): void {
+export function savePage(place: Place): void {
   const copy = document.documentElement.cloneNode(true) as HTMLElement;
   copy.querySelector("body")!.replaceChildren(...programOf(copy));
-  copy.querySelector(`#${HELD}`)!.textContent = addressOf(play, atUs);
+  copy.querySelector(`#${HELD}`)!.textContent = addressOf(place);
   const href = URL.createObjectURL(
     new Blob(["<!doctype html>\n", copy.outerHTML], { type: "text/html" }),
   );
-  element("a", { href, download: `rutile-live-${play.cluster.seed}.html` }).click();
+  element("a", { href, download: `rutile-live-${place.play.cluster.seed}.html` }).click();
   setTimeout(() => URL.revokeObjectURL(href), 60_000);
 }
 
@@ -68,12 +71,14 @@ export function readAddress(address: string): ReadAddress {
   const fields = new URLSearchParams(address);
   const packed = fields.get("play");
   if (packed === null) return { type: "nothing" };
-  const at = fields.get("at") ?? "";
-  const atUs = /^\d{1,15}$/.test(at) ? Number(at) : 0;
+  const timeOf = (name: string): number => {
+    const text = fields.get(name) ?? "";
+    return /^\d{1,15}$/.test(text) ? Number(text) : 0;
+  };
   const text = decode(packed);
   const read: ReadPlay =
     text === undefined ? { ok: false, problem: "the address is damaged" } : readPlay(text);
-  return { type: "play", read, atUs };
+  return { type: "play", read, atUs: timeOf("at"), untilUs: timeOf("until") };
 }
 
 /** Encodes text as base64url. */

@@ -21,8 +21,9 @@ import { linksWidget } from "./links.ts";
 import { type Live, type Now, type Widget, setText } from "./live.ts";
 import type { Picture, Reply } from "./messages.ts";
 import { nodesWidget } from "./nodes.ts";
+import { noticeOf } from "./notice.ts";
 import { proofWidget } from "./proof.ts";
-import { messageBeside, type Stage, stageOf } from "./stage.ts";
+import { type Stage, stageOf } from "./stage.ts";
 import { SPEEDS, timeWidget } from "./toolbar.ts";
 
 /** Minimum interval between text updates. */
@@ -43,16 +44,9 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
   /** The time that the panels show. */
   let toldUs = -1;
 
-  const notice = element("p", { id: "notice", role: "status", hidden: "" });
   const alarm = element("p", { id: "alarm", role: "alert", hidden: "" });
-  let quiet: ReturnType<typeof setTimeout> | undefined;
-  const say = (text: string, isBad = false): void => {
-    notice.textContent = text;
-    notice.className = isBad ? "bad" : "";
-    notice.hidden = false;
-    clearTimeout(quiet);
-    quiet = setTimeout(() => (notice.hidden = true), 6000);
-  };
+  const notice = noticeOf();
+  const { say } = notice;
 
   const live: Live = {
     deed(userAction) {
@@ -63,7 +57,10 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
         say("The run has ended with the violation. Go back to a moment before it to go on.", true);
       } else if (turnout === "begun") {
         const without = later === 0 ? "" : `, without ${counted(later, "later action")}`;
-        say(`A new branch starts at ${at}${without}. The previous one is listed under Actions.`);
+        say(
+          `A new branch starts at ${at}${without}. The previous one is listed under Actions.`,
+          later > 0,
+        );
         stage.moved();
       }
     },
@@ -74,7 +71,7 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     },
     step(direction) {
       if (engine.head.isFollowing && direction === 1) engine.step();
-      else live.goTo(messageBeside(stage.controls.scene, engine.atUs, direction));
+      else engine.askBeside(direction);
     },
     speed(perSecond) {
       engine.speed(perSecond);
@@ -96,6 +93,7 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
       tell();
     },
     play: () => engine.play(),
+    place: () => engine.place(),
     prove: engine.prove,
     say,
   };
@@ -194,7 +192,8 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     words = undefined;
     const until = engine.replayUntilUs;
     document.body.classList.toggle("replaying", until !== undefined);
-    if (until !== undefined && until > 5_000_000) say(`Replaying up to ${clockText(until)}…`);
+    notice.replay(until);
+    keepAddress();
     const now = engine.now();
     if (now === undefined) return;
     furnish(now);
@@ -210,8 +209,6 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     if (violation !== undefined) {
       alarm.textContent = `Violated: ${violation.check}. ${violation.text} (v goes there)`;
     }
-    // During a replay this would refer to an intermediate state.
-    if (until === undefined) keepAddress(now);
   };
   const tell = (): void => {
     words ??= setTimeout(tellNow, WORDS_MS);
@@ -256,6 +253,9 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     if (isButton && detail > 0) stage.surface.canvas.focus();
   });
   addEventListener("hashchange", () => location.reload());
+  addEventListener("beforeunload", (event) => {
+    if (engine.hasOtherWork) event.preventDefault();
+  });
 
   const title = element("h1", {}, "Rutile, live");
   const section = (name: string, isOpen: boolean, ...content: Node[]): HTMLElement =>
@@ -295,7 +295,7 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
       section("The same run in Node", false, proof.root),
       legendOf(false),
     ),
-    notice,
+    notice.root,
     help,
     building.dialog,
     done.dialog,
@@ -310,6 +310,10 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     take(reply) {
       if (reply.type === "proved") {
         proof.tell(reply);
+        return;
+      }
+      if (reply.type === "beside") {
+        if (engine.isCurrent(reply)) live.goTo(reply.timeUs);
         return;
       }
       const picture = engine.take(reply);

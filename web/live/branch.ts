@@ -2,6 +2,7 @@
 import { cutOut, violationIn } from "../../sim/runs/timeline/assemble.ts";
 import type { Window } from "../../sim/runs/timeline/cut.ts";
 import type { TimelineViolation } from "../../sim/runs/timeline/timeline.ts";
+import { firstAt } from "../../sim/runs/timeline/table.ts";
 import { overviewOf } from "../../sim/runs/timeline/overview.ts";
 import type { UserAction } from "../../sim/frontends/live/user-action.ts";
 import type { Play } from "../../sim/frontends/live/play.ts";
@@ -16,7 +17,7 @@ import {
 import type { Drain } from "../../sim/kernel/world.ts";
 import { traceText } from "../../sim/base/trace/trace.ts";
 import { LISTED_RESULTS } from "./messages.ts";
-import type { Update, Picture, WorkerRequest } from "./messages.ts";
+import type { Update, Picture, Reply, WorkerRequest } from "./messages.ts";
 
 /** Milliseconds of work between checks for requests. */
 const SLICE_MS = 12;
@@ -30,6 +31,7 @@ export class Branch {
   readonly #play: Play;
   readonly #untilUs: number;
   #replaying = true;
+  #acted = 0;
   running: boolean;
   /** Virtual seconds per real second. Infinity is the maximum speed. */
   perSecond: number;
@@ -111,9 +113,19 @@ export class Branch {
   async act(userAction: UserAction): Promise<void> {
     const { world } = this.#live;
     await act(this.#live, userAction);
+    this.#acted += 1;
     // Run the events of the same instant, so that the effect shows while paused.
     await goOn(this.#live, world.timeUs, Infinity);
     this.#targetUs = Math.max(this.#targetUs, world.timeUs);
+  }
+
+  /** Finds the send time of the next or previous message, or else the run's end or start. */
+  beside(atUs: number, direction: 1 | -1): Reply {
+    const { world, timeline } = this.#live;
+    const times = timeline.messages.columns.sentUs;
+    const at = direction === 1 ? firstAt(times, atUs + 1) : firstAt(times, atUs) - 1;
+    const timeUs = times[at] ?? (direction === 1 ? world.timeUs : 0);
+    return { type: "beside", branch: this.#number, timeUs };
   }
 
   /** Returns the message that brings the page up to date. */
@@ -129,6 +141,7 @@ export class Branch {
       running: this.running && !this.#isOver,
       replayUntilUs: this.#replaying ? this.#untilUs : undefined,
       actions,
+      acted: this.#acted,
       results: this.#results(),
       picture: withPicture ? this.#picture() : undefined,
     };

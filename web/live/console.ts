@@ -60,9 +60,9 @@ export function consoleWidget(live: Live): ConsoleWidget {
     live.deed(operation);
   });
   let shown = "";
-  const refresh = ({ results, atUs }: Now): void => {
+  const refresh = ({ results, atUs, running }: Now): void => {
     const past = results.filter(({ beginUs }) => beginUs <= atUs).slice(-LISTED_RESULTS);
-    const rows = past.map((one) => rowOf(one, atUs));
+    const rows = past.map((one) => rowOf(one, atUs, running));
     const text = rows.map((row) => row.join(" ")).join("\n");
     if (text === shown) return;
     shown = text;
@@ -80,9 +80,14 @@ function operationOf(what: string, mode: Mode, key: string, value: string): Oper
 type Row = readonly [end: string, asked: string, answer: string];
 
 /** The row as of the viewed time. */
-function rowOf({ operation, beginUs, endUs, end, text }: ConsoleResult, atUs: number): Row {
+function rowOf(
+  { operation, beginUs, endUs, end, text }: ConsoleResult,
+  atUs: number,
+  isRunning: boolean,
+): Row {
   const asked = `${clockText(beginUs)}  ${describeUserAction(operation)}`;
-  if (endUs === undefined || endUs > atUs) return ["open", asked, "…"];
+  if (endUs === undefined || endUs > atUs)
+    return ["open", asked, isRunning ? "…" : "… (paused: press Play for the answer)"];
   const took = `(${lengthText(endUs - beginUs)})`;
   if (end === "answered") return [end, asked, `${text} ${took}`];
   const what = end === "refused" ? "not done" : "outcome unknown";

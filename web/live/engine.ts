@@ -4,7 +4,7 @@ import type { UserAction } from "../../sim/frontends/live/user-action.ts";
 import { FIRST_PLAN, type Play, playUntil } from "../../sim/frontends/live/play.ts";
 import type { Window } from "../../sim/runs/timeline/cut.ts";
 import { branchesAfter } from "./branches.ts";
-import type { Live, Now, Kept } from "./live.ts";
+import type { Live, Now, Kept, Place } from "./live.ts";
 import type { Update, Picture, WorkerRequest } from "./messages.ts";
 
 /** When a new cluster is first looked at: its leaders are elected by then. */
@@ -37,6 +37,8 @@ export class Engine {
   /** The current branch number. Updates for other branches are stale. */
   #branch = 0;
   #begun: Kept = { play: { cluster: FIRST_PLAN, actions: [] }, untilUs: 0 };
+  /** The actions that the page has requested on the current branch. */
+  #deeds: UserAction[] = [];
   /** The time to show after the replay. */
   #goalUs: number | undefined;
 
@@ -112,12 +114,39 @@ export class Engine {
     return this.#kept().play;
   }
 
-  /** The branch to save, including any part not yet replayed. */
+  /** What an address or a saved page must hold. During a replay, that is where it will end. */
+  place(): Place {
+    const kept = this.#kept();
+    const isPast = this.#update?.branch === this.#branch && !this.head.isFollowing;
+    return { ...kept, atUs: isPast ? this.head.atUs : (this.#goalUs ?? kept.untilUs) };
+  }
+
+  /** The whole branch, with the parts that the worker has not yet replayed or carried out. */
   #kept(): Kept {
     const update = this.#update;
     const isThere = update?.branch === this.#branch && update.replayUntilUs === undefined;
-    if (!isThere) return this.#begun;
-    return { play: { cluster: update.cluster, actions: update.actions }, untilUs: update.timeUs };
+    const { cluster, actions } = isThere ? update : this.#begun.play;
+    const untilUs = isThere ? update.timeUs : this.#begun.untilUs;
+    const waiting = this.#deeds
+      .slice(isThere ? update.acted : 0)
+      .map((deed) => ({ atUs: untilUs, after: Number.MAX_SAFE_INTEGER, deed }));
+    return { play: { cluster, actions: [...actions, ...waiting] }, untilUs };
+  }
+
+  /** Whether closing the page would lose actions, because its address has only this branch. */
+  get hasOtherWork(): boolean {
+    return this.#branches.some(({ play }) => play.actions.length > 0);
+  }
+
+  /** Asks the worker where the next or previous message is. */
+  askBeside(direction: 1 | -1): void {
+    this.goTo(this.atUs);
+    this.#wish({ type: "beside", atUs: this.atUs, direction });
+  }
+
+  /** Whether the worker's reply concerns the current branch. */
+  isCurrent(reply: { readonly branch: number }): boolean {
+    return reply.branch === this.#branch;
   }
 
   /**
@@ -133,6 +162,7 @@ export class Engine {
     if (isThere && !this.head.isFollowing && this.head.atUs >= this.#kept().untilUs) this.toEdge();
     const { isFollowing, atUs } = this.head;
     if (!isFollowing) this.begin(playUntil(this.play(), atUs), atUs, true);
+    this.#deeds.push(userAction);
     this.#wish({ type: "act", deed: userAction });
     return isFollowing ? "done" : "begun";
   }
@@ -144,6 +174,7 @@ export class Engine {
     if (this.#branch > 0)
       this.#branches = branchesAfter(this.#branches, this.#kept(), { play, untilUs });
     this.#begun = { play, untilUs };
+    this.#deeds = [];
     this.#goalUs = atUs;
     this.head.isFollowing = true;
     this.head.isPlaying = isRunning;
@@ -199,13 +230,15 @@ export class Engine {
       if (us < length * 1.1 || us > most) this.#ask({ us: length * 1.5 });
       return;
     }
+    // The panels show the viewed time, even if the window is elsewhere.
+    const [fromUs, toUs] = [Math.min(beginUs, this.atUs), Math.max(endUs, this.atUs)];
     const covers = (held: Window | undefined): boolean =>
       held !== undefined &&
-      held.beginUs <= Math.max(0, beginUs) &&
-      held.endUs >= Math.min(endUs, this.edgeUs);
+      held.beginUs <= Math.max(0, fromUs) &&
+      held.endUs >= Math.min(toUs, this.edgeUs);
     const coming = asked !== undefined && "beginUs" in asked ? asked : undefined;
     const isIn = covers(coming) || covers(this.#picture?.window);
-    if (!isIn) this.#ask({ beginUs: beginUs - length, endUs: endUs + length });
+    if (!isIn) this.#ask({ beginUs: fromUs - length, endUs: toUs + length });
   }
 
   #ask(view: Window | { readonly us: number }): void {

@@ -32,6 +32,11 @@ export interface Kept {
   readonly untilUs: number;
 }
 
+/** A branch and the viewed time in it. */
+export interface Place extends Kept {
+  readonly atUs: number;
+}
+
 export interface Live {
   /** Applies an action at the viewed time; in the past this starts a branch. */
   deed(userAction: UserAction): void;
@@ -47,6 +52,7 @@ export interface Live {
   begin(play: Play, untilUs: number, running: boolean): void;
   /** The recording so far. */
   play(): Play;
+  place(): Place;
   prove(scenario: string, seed: string): void;
   /** Shows a line to the user. */
   say(text: string, isBad?: boolean): void;

@@ -27,6 +27,8 @@ export type WorkerRequest =
   /** One event. */
   | { readonly type: "step" }
   | { readonly type: "act"; readonly deed: UserAction }
+  /** Asks for the time of the next or previous message, which the page's slice may lack. */
+  | { readonly type: "beside"; readonly atUs: number; readonly direction: 1 | -1 }
   /** The timeline window: fixed, or the latest `us`. */
   | { readonly type: "look"; readonly view: Window | { readonly us: number } }
   /** Acknowledges a timeline, with the time that the page spent on it. */
@@ -58,6 +60,8 @@ export interface Update {
   /** The end of the replay in progress. */
   readonly replayUntilUs: number | undefined;
   readonly actions: readonly Action[];
+  /** How many of the page's `act` requests the branch has carried out. */
+  readonly acted: number;
   readonly results: readonly ConsoleResult[];
   /** Omitted when rate-limited. */
   readonly picture: Picture | undefined;
@@ -72,6 +76,7 @@ export interface Picture {
 
 export type Reply =
   | Update
+  | { readonly type: "beside"; readonly branch: number; readonly timeUs: number }
   | {
       readonly type: "proved";
       readonly scenario: string;

@@ -76,8 +76,8 @@ function main(): void {
 
   if (address.type === "play" && address.read.ok) {
     const { play } = address.read;
-    const { atUs } = address;
-    engine.begin(play, Math.max(atUs, play.actions.at(-1)?.atUs ?? 0), false, atUs);
+    const { atUs, untilUs } = address;
+    engine.begin(play, Math.max(atUs, untilUs, play.actions.at(-1)?.atUs ?? 0), false, atUs);
   } else {
     engine.begin({ cluster: FIRST_PLAN, actions: [] }, WARM_US, true);
   }

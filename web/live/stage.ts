@@ -1,5 +1,4 @@
 /** The live page's canvas, over a growing timeline. */
-import { firstAt } from "../../sim/runs/timeline/table.ts";
 import type { KeptLines } from "../picture/bands.ts";
 import type { Controls } from "../picture/controls.ts";
 import { faultsOf, type Match, nextOf, search } from "../picture/find.ts";
@@ -55,32 +54,40 @@ export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
     (painting: Painting) => paintMoment(painting, engine),
   );
 
-  /** Keeps the latest time at the right edge, or the viewed time visible. */
+  /** The viewed time when the window last settled. */
+  let settledUs: number | undefined;
+
+  /** Keeps the latest time at the right edge, or brings the viewed time into sight if it moved. */
   const settle = (): void => {
+    const hasMoved = engine.atUs !== settledUs;
+    settledUs = engine.atUs;
     if (engine.head.isFollowing) {
       view.endUs = engine.edgeUs + length * MARGIN;
       view.beginUs = view.endUs - length;
-    } else if (engine.atUs < view.beginUs || engine.atUs > view.endUs) {
+    } else if (hasMoved && (engine.atUs < view.beginUs || engine.atUs > view.endUs)) {
       view.beginUs = engine.atUs - length / 2;
       view.endUs = view.beginUs + length;
     }
     engine.look(view.beginUs, view.endUs);
     surface.draw();
   };
+  const reveal = (): void => {
+    settledUs = undefined;
+    settle();
+  };
 
-  /** Handles a pan or zoom by the user. */
+  /**
+   * Handles a pan or zoom by the user. The viewed time stays, or the next action would start a
+   * branch without the later ones.
+   */
   const handled = (): void => {
     const { head } = engine;
     const now = view.endUs - view.beginUs;
     const zoomed = Math.abs(now - length) > 1;
     length = now;
-    // Zooming does not stop following.
-    if (head.isFollowing && !zoomed && view.endUs < engine.edgeUs) {
-      engine.goTo((view.beginUs + view.endUs) / 2);
-    }
-    if (!head.isFollowing) {
-      engine.goTo(Math.max(view.beginUs, Math.min(view.endUs, head.atUs)));
-    }
+    // A pan to the past pauses the run, but zooming does not.
+    if (head.isFollowing && !zoomed && view.endUs < engine.edgeUs) engine.goTo(engine.edgeUs);
+    settledUs = engine.atUs;
     settle();
     ears.moved();
   };
@@ -91,7 +98,8 @@ export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
     // Keep the inspected item in view.
     if (timeUs !== undefined && (move || choice?.type === "moment")) engine.goTo(timeUs);
     else if (choice !== undefined && engine.head.isPlaying) engine.run(false);
-    settle();
+    if (move) reveal();
+    else settle();
     ears.chosen();
   };
 
@@ -126,7 +134,7 @@ export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
       if (violation === undefined) return;
       if (node === undefined) engine.goTo(violation.timeUs);
       else choose({ type: "moment", node, timeUs: violation.timeUs }, true);
-      settle();
+      reveal();
     },
     toSearch: () => ears.toSearch(),
     clear: () => {
@@ -156,7 +164,7 @@ export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
       matches = search(scene, view.search);
       settle();
     },
-    moved: settle,
+    moved: reveal,
     follow() {
       const over = engine.atUs - (view.beginUs + length * 0.7);
       if (over > 0) {
@@ -171,11 +179,4 @@ export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
       ears.moved();
     },
   };
-}
-
-/** The send time of the next or previous message. */
-export function messageBeside({ arrows }: Scene, atUs: number, direction: 1 | -1): number {
-  const times = arrows.sentUs;
-  const at = direction === 1 ? firstAt(times, atUs + 1) : firstAt(times, atUs) - 1;
-  return times[at] ?? (direction === 1 ? Infinity : 0);
 }

@@ -15,8 +15,7 @@ export function userActionsWidget(live: Live): Widget & { readonly dialog: HTMLE
   const branches = element("select", { "aria-label": "Earlier branches", hidden: "" });
   let kept: Now["branches"] = [];
   onCommand(branches, (index) => live.begin(kept[index]!.play, kept[index]!.untilUs, false));
-  let atUs = 0;
-  const { dialog, open } = sharing(live, () => atUs);
+  const { dialog, open } = sharing(live);
   const root = element(
     "div",
     {},
@@ -25,13 +24,12 @@ export function userActionsWidget(live: Live): Widget & { readonly dialog: HTMLE
       "div",
       { class: "acts" },
       button("Share…", "Share or load a recording", open),
-      button("Save", "Save the page with this run", () => savePage(live.play(), atUs)),
+      button("Save", "Save the page with this run", () => savePage(live.place())),
       branches,
     ),
   );
   let shown = "";
   const refresh = (now: Now): void => {
-    atUs = now.atUs;
     const all = `${now.branch} ${now.actions.length}`;
     if (shown !== all) {
       shown = all;
@@ -77,7 +75,7 @@ function itemsOf({ actions }: Now, live: Live): HTMLElement[] {
   });
 }
 
-function sharing(live: Live, atUs: () => number): { dialog: HTMLElement; open: () => void } {
+function sharing(live: Live): { dialog: HTMLElement; open: () => void } {
   const text = element("textarea", {
     rows: "10",
     spellcheck: "false",
@@ -118,7 +116,7 @@ function sharing(live: Live, atUs: () => number): { dialog: HTMLElement; open: (
   );
   const open = (): void => {
     text.value = JSON.stringify(JSON.parse(writePlay(live.play())), undefined, 1);
-    link.value = `${location.href.split("#")[0] ?? ""}#${addressOf(live.play(), atUs())}`;
+    link.value = `${location.href.split("#")[0] ?? ""}#${addressOf(live.place())}`;
     problem.textContent =
       link.value.length > SAFE_ADDRESS
         ? "Some programs cut an address of this length. Share the JSON, or save the page."

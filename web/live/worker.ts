@@ -87,6 +87,9 @@ async function grant(workerRequest: WorkerRequest, branch: Branch, post: Post): 
     case "act":
       await branch.act(workerRequest.deed);
       break;
+    case "beside":
+      scope.postMessage(branch.beside(workerRequest.atUs, workerRequest.direction));
+      return branch;
     case "look":
       branch.view = workerRequest.view;
       break;

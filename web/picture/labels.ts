@@ -6,6 +6,13 @@ export interface Label {
   readonly width: number;
 }
 
+/** Cuts a text to `room` pixels. The ellipsis keeps "value 35" from reading as "value 3". */
+export function shortened(context: CanvasRenderingContext2D, text: string, room: number): string {
+  const { width } = context.measureText(text);
+  if (width <= room) return text;
+  return `${text.slice(0, Math.max(0, Math.floor((text.length * room) / width) - 2)).trimEnd()}…`;
+}
+
 /** The rows of one lane, which are filled in the order of the calls. */
 export class LabelRows {
   readonly #rows: Label[][];

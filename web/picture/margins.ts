@@ -1,4 +1,5 @@
 /** Draws lane names, the time axis with faults, and the overview strip. */
+import { shortened } from "./labels.ts";
 import type { Timeline } from "../../sim/runs/timeline/timeline.ts";
 import { clockBox, FOOT_HEIGHT, HEAD_HEIGHT, LABEL_WIDTH, lineY, timeX } from "./lanes.ts";
 import type { Painting } from "./paint.ts";
@@ -89,12 +90,8 @@ function paintFaults({ context, pen, scene, view, layout }: Painting): void {
 }
 
 /** Truncates text to fit; empty if too little would remain. */
-function fitting(context: CanvasRenderingContext2D, text: string, room: number): string {
-  if (room < 120) return "";
-  if (context.measureText(text).width <= room) return text;
-  const kept = Math.floor((text.length * room) / context.measureText(text).width) - 1;
-  return `${text.slice(0, kept).trimEnd()}…`;
-}
+const fitting = (context: CanvasRenderingContext2D, text: string, room: number): string =>
+  room < 120 ? "" : shortened(context, text, room);
 
 /** 1, 2 or 5 times a power of ten, and not less than `least`. */
 function stepOf(least: number): number {

@@ -5,6 +5,7 @@ import type { Bar, Scene } from "./scene.ts";
 import { ASTRAY_US, offText } from "./scene.ts";
 import { paintArrows } from "./arrows.ts";
 import { paintCommits } from "./commits.ts";
+import { shortened } from "./labels.ts";
 import { paintFoot, paintHead, paintLabels } from "./margins.ts";
 import {
   bandOf,
@@ -228,8 +229,7 @@ function paintBars({ context, pen, scene, view, layout }: Painting): void {
     }
     const left = Math.max(x, LABEL_WIDTH, labelEnds.get(lane) ?? 0);
     if (height < 9 || until - left < 60) continue;
-    const room = Math.floor((until - left - 8) / 6.2);
-    const text = (bar.isAbout ? `! ${bar.text}` : bar.text).slice(0, room);
+    const text = shortened(context, bar.isAbout ? `! ${bar.text}` : bar.text, until - left - 8);
     labelEnds.set(lane, left + context.measureText(text).width + 8);
     labels.push([text, left + 3, y + height - 2]);
   }

@@ -43,7 +43,7 @@ export function listen(stage: Controls, hover: (x: number, y: number) => void): 
     canvas.setPointerCapture(pointerId);
     held.set(pointerId, { x, y });
     if (held.size > 1) doing = "drag";
-    else doing = y > canvas.clientHeight - FOOT_HEIGHT ? "foot" : "click";
+    else doing = y > canvas.clientHeight - FOOT_HEIGHT && x >= LABEL_WIDTH ? "foot" : "click";
     if (doing === "foot") footTo(x);
   });
   canvas.addEventListener("pointermove", ({ pointerId, offsetX: x, offsetY: y }) => {

@@ -97,8 +97,12 @@ export async function follow(
       await runUntil(world, untilUs, enough);
       return world.events < enough || world.timeUs >= untilUs;
     }
+    // The count orders the action only within its instant, because a user may have moved its time.
+    await runUntil(world, next.atUs - 1, enough);
+    if (world.events >= enough) continue;
     await runUntil(world, next.atUs, Math.min(enough, next.after));
-    if (world.events < next.after && world.timeUs < next.atUs) continue;
+    const isCutShort = world.events >= enough && world.events < next.after;
+    if (isCutShort || (world.checks.violation !== undefined && world.timeUs < next.atUs)) continue;
     world.timeUs = Math.max(world.timeUs, next.atUs);
     await act(live, next.deed);
   }

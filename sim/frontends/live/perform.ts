@@ -90,6 +90,7 @@ const linksThat = (
 function mendDisk({ disk }: Machine): void {
   disk.become(HEALTHY_DISK);
   disk.straighten();
+  disk.failSyncs(0);
 }
 
 /** The network stays what it is by nature: only what somebody did to it is taken back. */

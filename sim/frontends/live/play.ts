@@ -27,8 +27,8 @@ export interface ClusterPlan {
 export interface Action {
   readonly atUs: number;
   /**
-   * How many events were over by then: where one instant has several, time alone says too little. A
-   * count that is too large, as one written by hand, leaves it to the time.
+   * How many events were over by then: where one instant has several, time alone says too little.
+   * It orders the action only among the events of its instant, and a larger count puts it last.
    */
   readonly after: number;
   readonly deed: UserAction;
