@@ -11,6 +11,8 @@ import type { Versions } from "./versions.ts";
 
 export interface Entry {
   readonly line: string;
+  /** The same before it was formatted. */
+  readonly logged: Line;
   readonly activity?: Activity;
   /** Set if the run's own log has no line for the activity. */
   readonly isAdded?: boolean;
@@ -21,11 +23,18 @@ export interface Entry {
 /** A little more than the columns of the time and the topic. */
 const INDENT = " ".repeat(23);
 
+/** The commits of the `hidden` activities are left out. */
 export function entriesOf(
   world: World,
   lines: readonly Line[],
   activities: readonly Activity[],
+  hidden: readonly Activity[],
 ): readonly Entry[] {
+  const hiddenLines = new Set(
+    hidden.flatMap(({ startTimestamps }) =>
+      startTimestamps.map((ts) => commitLines(world).get(ts)),
+    ),
+  );
   const atLine = new Map<Line, Entry>();
   const before = new Map<number, Entry[]>();
   for (const activity of activities.toSorted((a, b) => a.last.order - b.last.order)) {
@@ -34,19 +43,35 @@ export function entriesOf(
     if (startTs !== undefined) {
       const line = commitLines(world).get(startTs)!;
       const isUncertain = transactionAuthors(world).get(startTs)?.reported.type === "nothing";
-      atLine.set(line, { line: formatLine(line), activity, isUncertain });
+      atLine.set(line, { line: formatLine(line), logged: line, activity, isUncertain });
       continue;
     }
     const text = `${process}: ${headOf(activity)}`;
-    const line = formatLine({ timeUs: last.timeUs, topic: "client", text });
-    const entry = { line, activity, isAdded: true, isUncertain: state === "committing" };
+    const logged: Line = { timeUs: last.timeUs, topic: "client", text };
+    const entry = {
+      line: formatLine(logged),
+      logged,
+      activity,
+      isAdded: true,
+      isUncertain: state === "committing",
+    };
     before.getOrInsertComputed(Math.min(last.lines, lines.length), () => []).push(entry);
   }
   const merged = lines.flatMap((line, index) => [
     ...(before.get(index) ?? []),
-    atLine.get(line) ?? { line: formatLine(line) },
+    ...(hiddenLines.has(line)
+      ? []
+      : [atLine.get(line) ?? { line: formatLine(line), logged: line }]),
   ]);
   return [...merged, ...(before.get(lines.length) ?? [])];
+}
+
+/** The entry as one line of a timeline's log, with its details below its text. */
+export function loggedWithDetails(entry: Entry, versions: Versions): Line {
+  const details = linesOf(entry, versions)
+    .slice(1)
+    .map((line) => line.slice(INDENT.length));
+  return { ...entry.logged, text: [entry.logged.text, ...details].join("\n") };
 }
 
 function headOf({ kind, state, steps }: Activity): string {
@@ -56,6 +81,17 @@ function headOf({ kind, state, steps }: Activity): string {
   if (state === "committing") return "commit begins, and never returns";
   if (state === "rolled back") return "transaction is rolled back";
   return steps.some(({ step }) => isWrite(step)) ? "commit is refused" : "read-only transaction";
+}
+
+function relationsOf(activity: Activity, versions: Versions): string[] {
+  const { repeats, within } = activity;
+  const name = versions.nameOf(activity);
+  // An attempt that has not read or written is not in the log.
+  if (repeats !== undefined && versions.has(repeats))
+    return [`${name} repeats ${versions.nameOf(repeats)}: the client has run the same call again`];
+  if (within !== undefined && versions.has(within))
+    return [`${name} reads on the client, in the function of ${versions.nameOf(within)}`];
+  return [];
 }
 
 /** The entry's line, and below it the source, the steps and the true outcome of its activity. */
@@ -70,6 +106,7 @@ export function linesOf(
   const level = isolation === undefined ? "" : ` (${isolation} isolation)`;
   const details = [
     `${name}${level} began at ${seconds(begunUs)}${source === undefined ? "" : ` in ${source}`}`,
+    ...relationsOf(activity, versions),
     ...describeSteps(activity, versions, concern),
   ];
   if (isUncertain === true) {
