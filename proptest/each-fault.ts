@@ -2,7 +2,7 @@
 import { SEEDED_KINDS } from "../sim/base/decisions/explicit-schedule.ts";
 import { type Schedule, WHOLE } from "../sim/base/decisions/schedule.ts";
 import { everyFault, type Target } from "../sim/frontends/proptest/calls/choices.ts";
-import { isWrite } from "../sim/frontends/proptest/calls/requests.ts";
+import { isWrite } from "../sim/frontends/proptest/calls/catalog.ts";
 import {
   CALL_FAULT_NAMES,
   type CallFaultName,

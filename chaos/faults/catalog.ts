@@ -1,7 +1,8 @@
 /**
  * Declares every kind of fault: where it can act, what it does, and what it costs. The command line
- * loads this file, so it imports only types. `acts/running.ts` maps each `act` to its function.
+ * loads this file, so it imports little. `acts/running.ts` maps each `action` to its function.
  */
+import * as shared from "../../sim/frontends/proptest/calls/catalog.ts";
 import type { Client } from "../relay/exchange.ts";
 import type { Target } from "./traffic/targets.ts";
 
@@ -23,16 +24,15 @@ export type Moment = "request" | "answer";
 export type Variant = "time" | "write" | "key" | "access" | "leader" | "follower" | "all";
 
 export type ActName =
-  | "lostAnswer"
-  | "lostRequest"
+  | "cut"
   | "late"
   | "repeatedWrite"
-  | "partialBatch"
+  | "split"
   | "hold"
   | "rollback"
   | "lostLock"
   | "busy"
-  | "split"
+  | "splitRegion"
   | "merge"
   | "move"
   | "newLeader"
@@ -41,7 +41,7 @@ export type ActName =
 
 /** One way in which a kind can act. A schedule names it by its moment and variant. */
 export interface Choice {
-  readonly act: ActName;
+  readonly action: ActName;
   readonly moment: Moment;
   readonly variant: Variant;
   /** From 0 to 1: how likely it is, compared to the other choices of all kinds. */
@@ -77,20 +77,18 @@ export interface KindRecord {
 
 type At = Choice["at"];
 
-const isRead = ({ request }: Target): boolean => request.kind === "read" || request.kind === "scan";
+const isRead = ({ request }: Target): boolean => shared.isRead(request);
 const isRawWrite = ({ request }: Target): boolean => request.kind === "write";
 const isLock = ({ request }: Target): boolean => request.kind === "lock";
 const isPrewrite = ({ request }: Target): boolean => request.kind === "prewrite";
-const isRawBatch: At = (target) => isRawWrite(target) && new Set(target.request.keys).size > 1;
+const isRawBatch: At = ({ request }) => shared.isRawBatch(request);
 const beforeCommit: At = (target) => isRawWrite(target) || isPrewrite(target);
 const locksPrimary: At = ({ lockedKeys, txn }) => lockedKeys.some((key) => key === txn?.primary);
 /** A commit that depends on no read can mostly be repeated, so it has fewer bugs. */
 const commit: At = ({ commits, txn }) => commits && (txn!.hasRead === true || 0.8);
 const decisive: At = (target) => isRawWrite(target) || commit(target);
 /** Reads of single keys are the most frequent requests, and the least affected by such faults. */
-const anywhere: At = ({ request }) => request.kind === "scan" || isWriting(request) || 0.3;
-const isWriting = ({ kind, keys }: Target["request"]): boolean =>
-  kind === "write" || ((kind === "prewrite" || kind === "commit") && keys.length > 0);
+const anywhere: At = ({ request }) => request.kind === "scan" || shared.isWrite(request) || 0.3;
 
 /** Mostly shorter than the 2 s after which the clients for Rust and Python repeat a request. */
 const HOLD = [1.5, 1.5, 1.5, 1.5, 5];
@@ -99,14 +97,16 @@ const PAUSE = [0.5, 3, 5];
 /** A late request arrives then at the latest. That is after any client has given up. */
 const LATE = [90];
 
-const BEFORE = { moment: "request", variant: "time", weight: 1 } as const;
-const AFTER = { moment: "answer", variant: "time", weight: 1 } as const;
-const LOST_ANSWER = { ...AFTER, act: "lostAnswer", costMs: "cut" } as const;
-const LOST_REQUEST = { ...BEFORE, act: "lostRequest", costMs: "cut" } as const;
-const LATE_AFTER_CUT = { ...BEFORE, act: "late", variant: "access", costMs: "cut" } as const;
-const PARTIAL_BATCH = { ...BEFORE, act: "partialBatch", costMs: "cut" } as const;
-const HELD_REQUEST = { ...BEFORE, act: "hold", costMs: "hold", seconds: HOLD } as const;
-const HELD_ANSWER = { ...HELD_REQUEST, moment: "answer" } as const;
+const TIMED = { variant: "time", weight: 1 } as const;
+const BEFORE = { ...TIMED, moment: "request" } as const;
+const AFTER = { ...TIMED, moment: "answer" } as const;
+const CUT = { ...TIMED, costMs: "cut" } as const;
+const LOST_ANSWER = { ...CUT, ...shared.LOST_ANSWER } as const;
+const LOST_REQUEST = { ...CUT, ...shared.LOST_REQUEST } as const;
+const LATE_AFTER_CUT = { ...CUT, ...shared.LATE_WRITE, variant: "access" } as const;
+const PARTIAL_BATCH = { ...CUT, ...shared.PARTIAL_BATCH } as const;
+const HELD_REQUEST = { ...TIMED, ...shared.HELD_REQUEST, costMs: "hold", seconds: HOLD } as const;
+const HELD_ANSWER = { ...HELD_REQUEST, ...shared.HELD_ANSWER } as const;
 
 /** Only client-go needs `store-error`: nothing else ends its repeats of these calls before 40 s. */
 const forGo = (at: At): Pick<Choice, "at" | "costMs"> => ({
@@ -117,7 +117,7 @@ const forGo = (at: At): Pick<Choice, "at" | "costMs"> => ({
 const regionChange = (act: ActName, weight: number, costMs: number): Omit<KindRecord, "group"> => ({
   resource: "cluster",
   isHarmless: true,
-  choices: [{ ...BEFORE, act, weight, at: anywhere, costMs }],
+  choices: [{ ...BEFORE, action: act, weight, at: anywhere, costMs }],
 });
 
 function nodeFault(group: Group, stops: NonNullable<KindRecord["stops"]>): KindRecord {
@@ -127,7 +127,7 @@ function nodeFault(group: Group, stops: NonNullable<KindRecord["stops"]>): KindR
   const choices = (["request", "answer"] as const).flatMap((moment) =>
     variants.map((variant): Choice => {
       const weight = variant === "follower" ? 0.3 : 1;
-      return { act: "stopNodes", moment, variant, weight, at: anywhere, seconds, costMs: 4000 };
+      return { action: "stopNodes", moment, variant, weight, at: anywhere, seconds, costMs: 4000 };
     }),
   );
   const size = stops.nodes === "members" ? { members: 3 } : { stores: 3 };
@@ -181,27 +181,19 @@ export const CATALOG: Readonly<Record<Kind, KindRecord>> = {
     choices: [
       {
         ...AFTER,
-        act: "repeatedWrite",
+        action: "repeatedWrite",
         variant: "key",
         at: isRawWrite,
         seconds: [0, 0, 0.5],
         costMs: 150,
       },
-      { ...AFTER, act: "repeatedWrite", variant: "key", weight: 0.2, at: commit, costMs: 100 },
+      { ...AFTER, action: "repeatedWrite", variant: "key", weight: 0.2, at: commit, costMs: 100 },
     ],
   },
   "late-write": {
     group: "call-failures",
     choices: [
-      {
-        ...BEFORE,
-        act: "late",
-        variant: "key",
-        weight: 0.7,
-        at: isRawWrite,
-        seconds: [3],
-        costMs: 100,
-      },
+      { ...LATE_AFTER_CUT, variant: "key", weight: 0.7, at: isRawWrite, seconds: [3], costMs: 100 },
       { ...LATE_AFTER_CUT, weight: 0.3, at: isRawWrite, seconds: LATE },
     ],
   },
@@ -240,8 +232,8 @@ export const CATALOG: Readonly<Record<Kind, KindRecord>> = {
   rollback: {
     group: "rollbacks",
     choices: [
-      { ...BEFORE, act: "rollback", at: (one) => one.commits && !isPrewrite(one), costMs: 40 },
-      { ...BEFORE, act: "rollback", weight: 0.7, at: locksPrimary, costMs: 40 },
+      { ...BEFORE, action: "rollback", at: (one) => one.commits && !isPrewrite(one), costMs: 40 },
+      { ...BEFORE, action: "rollback", weight: 0.7, at: locksPrimary, costMs: 40 },
     ],
   },
   "lost-lock": {
@@ -249,7 +241,7 @@ export const CATALOG: Readonly<Record<Kind, KindRecord>> = {
     choices: [
       {
         ...BEFORE,
-        act: "lostLock",
+        action: "lostLock",
         variant: "key",
         at: ({ lockedKeys }) => lockedKeys.length > 0,
         seconds: [1],
@@ -257,7 +249,7 @@ export const CATALOG: Readonly<Record<Kind, KindRecord>> = {
       },
     ],
   },
-  split: { group: "regions", ...regionChange("split", 1, 150) },
+  split: { group: "regions", ...regionChange("splitRegion", 1, 150) },
   merge: { group: "regions", ...regionChange("merge", 0.6, 1000) },
   // A move needs a store without a replica.
   move: { group: "regions", stores: 4, ...regionChange("move", 0.6, 1500) },
@@ -266,7 +258,7 @@ export const CATALOG: Readonly<Record<Kind, KindRecord>> = {
     choices: [
       {
         ...BEFORE,
-        act: "busy",
+        action: "busy",
         weight: 0.4,
         at: () => true,
         costMs: { go: 1500, rutile: 1500, rust: 100, java: 1500, other: 1500 },

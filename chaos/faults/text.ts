@@ -3,8 +3,9 @@ import type { Key } from "../../engine/base/bytes.ts";
 import { tableKeyText } from "../../engine/base/table-key-text.ts";
 import { printable } from "../../runtime/printable.ts";
 import { clientKeyText } from "../../sim/base/trace/key-text.ts";
-import { NAMED_KEYS } from "../../sim/frontends/proptest/calls/requests.ts";
-import { isRead, shownKeys, type Target } from "./traffic/targets.ts";
+import { describeRequest, NAMED_KEYS } from "../../sim/frontends/proptest/calls/requests.ts";
+import { isRead } from "../../sim/frontends/proptest/calls/catalog.ts";
+import { shownKeys, type Target } from "./traffic/targets.ts";
 import type { Transaction } from "./traffic/transactions.ts";
 
 type Described = Pick<Target, "request" | "txn" | "tables">;
@@ -12,10 +13,11 @@ type Described = Pick<Target, "request" | "txn" | "tables">;
 /** The whole key. `prefixes.ts` shortens the lines that contain it. */
 export const keyText = (key: Key): string => printable(tableKeyText(key) ?? clientKeyText(key));
 
-export function keyOf({ request, tables }: Described, key: Key): string {
-  const own = key.slice(request.prefixBytes) as Key;
-  return tables.rowOf(own) ?? keyText(own);
-}
+/** For a key without its keyspace. */
+const rowOrKeyText = ({ tables }: Described, key: Key): string => tables.rowOf(key) ?? keyText(key);
+
+export const keyOf = (target: Described, key: Key): string =>
+  rowOrKeyText(target, key.slice(target.request.prefixBytes) as Key);
 
 /** A commit request may name only the primary key, but it stands for all. */
 function keysOf(target: Described): readonly Key[] {
@@ -25,16 +27,10 @@ function keysOf(target: Described): readonly Key[] {
 
 export function describeTarget(target: Described): string {
   const { request, txn } = target;
-  const keys = keysOf(target);
-  const named = keys.slice(0, NAMED_KEYS).map((key) => keyOf(target, key));
-  const others = keys.length > NAMED_KEYS ? ` and ${keys.length - NAMED_KEYS} more` : "";
-  const { kind } = request;
-  const text =
-    keys.length === 0
-      ? kind
-      : `${kind} ${kind === "scan" ? "from" : "of"} ${named.join(", ")}${others}`;
+  const shown = { ...request, keys: keysOf(target) };
+  const text = describeRequest(shown, (key) => rowOrKeyText(target, key));
   // A deleted range ends just after its last key.
-  const last = isRead(target) ? undefined : txn?.deletedRange?.end.replace(/\0$/, "");
+  const last = isRead(target.request) ? undefined : txn?.deletedRange?.end.replace(/\0$/, "");
   const range =
     last === undefined ? "" : `, which deletes all keys up to ${keyOf(target, last as Key)}`;
   return (txn ? `${txn.name}'s ` : "") + text + range;

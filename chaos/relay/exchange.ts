@@ -5,7 +5,6 @@ import {
   type Habits,
   recognizeClient,
 } from "../../engine/protocol/clients.ts";
-import type { Response as CoprocessorResponse } from "../../engine/protocol/gen/coprocessor.ts";
 import type { Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import type { UnaryResult } from "../../runtime/grpc/client.ts";
@@ -66,12 +65,8 @@ export function timeoutOf({ request }: TikvCall, headerMs: number = Infinity): n
   return Math.min(headerMs, context?.maxExecutionDurationMs || Infinity);
 }
 
-export function isSuccess(outcome: Outcome): boolean {
-  if (!outcome.ok) return false;
-  // The coprocessor reports a lock or an error in fields of its own.
-  const { locked, otherError } = outcome.response as Partial<CoprocessorResponse>;
-  return hasSucceeded(outcome.response as object) && locked === undefined && !otherError;
-}
+export const isSuccess = (outcome: Outcome): boolean =>
+  outcome.ok && hasSucceeded(outcome.response as object);
 
 export const LOST: Failure = {
   ok: false,

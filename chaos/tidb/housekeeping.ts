@@ -4,24 +4,15 @@
  * for a TiDB that the program has started, but `Tables` then knows no system table.
  */
 import type { Key } from "../../engine/base/bytes.ts";
-import { PREFIX_BYTES } from "../../engine/base/keyspace.ts";
-import { APIVersion, type Context } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
+import {
+  type KeyFields,
+  keysOf,
+  prefixBytesOf,
+} from "../../sim/frontends/proptest/calls/requests.ts";
 import { remember } from "../bounded.ts";
 import { isMetaKey, readTableKey } from "./keys.ts";
 import type { Tables } from "./tables.ts";
-
-interface Fields {
-  readonly context?: Context;
-  readonly key?: Key;
-  readonly startKey?: Key;
-  readonly primaryKey?: Key;
-  readonly primaryLock?: Key;
-  readonly keys?: readonly Key[];
-  readonly mutations?: readonly { readonly key: Key }[];
-  readonly ranges?: readonly { readonly start?: Key }[];
-  readonly startVersion?: bigint;
-}
 
 /** client-go puts the kind of replica before the source, as in `leader_internal_stats`. */
 const INTERNAL = /(?:^|_)internal_/;
@@ -40,10 +31,10 @@ export class Housekeeping {
 
   /** Must see every call, also before the faults begin. */
   has(call: TikvCall): boolean {
-    const { context, startVersion } = call.request as Fields;
+    const { context, startVersion } = call.request as KeyFields & { startVersion?: bigint };
     const source = context?.requestSource ?? "";
     if (call.method.startsWith("Raw")) return false;
-    const [key] = keysOf(call);
+    const [key] = bareKeysOf(call);
     if (key === undefined) return this.isSeen;
     const isMeta = isMetaKey(key);
     if (!isMeta && readTableKey(key) === undefined) return false;
@@ -56,19 +47,14 @@ export class Housekeeping {
 
   /** Looks up the tables of a call for a statement. Resolves to whether all are system tables. */
   async isForSystemTables(call: TikvCall): Promise<boolean> {
-    const keys = keysOf(call);
+    const keys = bareKeysOf(call);
     await this.#tables.lookUp(keys);
     return keys.length > 0 && keys.every((key) => this.#tables.isSystem(key));
   }
 }
 
-/** The keys of any transactional call, without their keyspace. */
-function keysOf({ request }: TikvCall): readonly Key[] {
-  const fields = request as Fields;
-  const { context, key, startKey, primaryKey, primaryLock, keys, mutations, ranges } = fields;
-  const all = keys ??
-    mutations?.map((one) => one.key) ??
-    ranges?.map(({ start }) => start) ?? [key ?? startKey ?? primaryKey ?? primaryLock];
-  const prefixBytes = context?.apiVersion === APIVersion.V2 ? PREFIX_BYTES : 0;
-  return all.flatMap((one) => (one ? [one.slice(prefixBytes) as Key] : []));
+/** The keys of a call, without their keyspace. */
+function bareKeysOf({ request }: TikvCall): readonly Key[] {
+  const fields = request as KeyFields;
+  return keysOf(fields).map((key) => key.slice(prefixBytesOf(fields.context)) as Key);
 }

@@ -8,9 +8,10 @@ import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import * as errors from "../../../engine/protocol/gen/errorpb.ts";
 import * as rpc from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
+import { isRead } from "../../../sim/frontends/proptest/calls/catalog.ts";
 import { isSuccess, LOST, type Outcome } from "../../relay/exchange.ts";
 import { describeTarget, keyOf } from "../text.ts";
-import { contextOf, isRead, type Target } from "../traffic/targets.ts";
+import { contextOf, type Target } from "../traffic/targets.ts";
 import type { Act, Action } from "./action.ts";
 import type { CutOptions } from "./cuts.ts";
 import { sortedKeys } from "./region-faults.ts";
@@ -31,14 +32,14 @@ const repeatsOf = ({ fault }: Action): string =>
  * in an outage, all its later requests fail too.
  */
 function cutOff(action: Action): Outcome {
-  const { target, cut, expireLocks, time } = action;
+  const { target, expireLocks, time } = action;
   const { txn, identity, commits } = target;
   const policy = policyOf(action);
-  const isWhole = txn !== undefined && !isRead(target) && policy === undefined;
+  const isWhole = txn !== undefined && !isRead(target.request) && policy === undefined;
   const scope = isWhole ? txn : (other: Target): boolean => other.identity === identity;
   if (commits) expireLocks();
   else if (isWhole) time.extend(LOCK_MS);
-  return cut({ scope, policy, isLate: action.fault.variant === "access" }).refuse(target)!;
+  return action.cut({ scope, policy, isLate: action.fault.variant === "access" }).refuse(target)!;
 }
 
 const endOf = ({ txn }: Target): string =>
@@ -51,7 +52,7 @@ const after = (other: Target | undefined): string =>
 const awaitsSuccess = ({ exchange }: Target, outcome: Outcome): boolean =>
   isSuccess(outcome) && exchange.isOpen();
 
-export const lostAnswer: Act = async (action) => {
+const lostAnswer: Act = async (action) => {
   const { target, deliver, record } = action;
   const outcome = await deliver();
   if (!awaitsSuccess(target, outcome)) return outcome;
@@ -61,7 +62,8 @@ export const lostAnswer: Act = async (action) => {
   return cutOff(action);
 };
 
-export const lostRequest: Act = (action) => {
+export const cut: Act = (action) => {
+  if (action.fault.moment === "answer") return lostAnswer(action);
   action.record(() => `it did not reach the store, and ${repeatsOf(action)}`);
   return cutOff(action);
 };
@@ -93,7 +95,7 @@ export const repeatedWrite: Act = async ({ deliver, wait, record, time }) => {
  * As if the batch spanned two regions. A real border there could be one that no transaction
  * decodes.
  */
-export const partialBatch: Act = async (action) => {
+export const split: Act = async (action) => {
   const { target, record } = action;
   const { call, send } = target.exchange;
   const keys = sortedKeys(target.request.keys);

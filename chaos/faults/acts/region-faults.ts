@@ -118,7 +118,7 @@ const before =
     return outcome;
   };
 
-export const split: Act = before(splitWithin);
+export const splitRegion: Act = before(splitWithin);
 
 export const merge: Act = before(async (action) => {
   const { cluster, target } = action;

@@ -37,9 +37,9 @@ export class Running {
     const choice = choiceOf(fault, target);
     assert(choice !== undefined, "a drawn fault can act at its request");
     assert(this.allows(fault.kind), "two faults never share a resource");
-    const acting = Promise.resolve(ACTS[choice.act](action));
+    const acting = Promise.resolve(ACTS[choice.action](action));
     const ended = this.track(acting, fault.kind);
-    if (choice.act === "hold") {
+    if (choice.action === "hold") {
       const { identity } = target;
       this.#held.set(identity, ended);
       void ended.then(() => this.#held.delete(identity));

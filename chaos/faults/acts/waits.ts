@@ -1,8 +1,9 @@
 /** The faults that wait for their time to end, or for another request. */
 import { inRange, type Key } from "../../../engine/base/bytes.ts";
+import { isRead } from "../../../sim/frontends/proptest/calls/catalog.ts";
 import type { Variant } from "../catalog.ts";
 import type { Fault } from "../choices.ts";
-import { isRead, isWrite, type Target } from "../traffic/targets.ts";
+import { isWrite, type Target } from "../traffic/targets.ts";
 
 type End = (other?: Target) => Promise<unknown>;
 
@@ -28,7 +29,7 @@ export class Waits {
   async notify(other: Target): Promise<void> {
     for (const [end, { variant, target }] of this.#all) {
       if (other.identity === target.identity || (other.txn && other.txn === target.txn)) continue;
-      if (!isWrite(other) && !(variant === "access" && isRead(other))) continue;
+      if (!isWrite(other) && !(variant === "access" && isRead(other.request))) continue;
       const needsKey = variant === "key" || variant === "access";
       if (needsKey ? covers(target, other) || covers(other, target) : variant === "write")
         await end(other);

@@ -3,8 +3,9 @@
  */
 import type { KvPair } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
+import { isReadOrLock } from "../../../sim/frontends/proptest/calls/catalog.ts";
 import { isSuccess, type Outcome } from "../../relay/exchange.ts";
-import { isRead, isWrite, type Target } from "./targets.ts";
+import { isWrite, type Target } from "./targets.ts";
 
 /** For how long each has not happened. Infinite if it never has. */
 export interface Silence {
@@ -13,12 +14,8 @@ export interface Silence {
   readonly failureMs: number;
 }
 
-/** The reads that `isRead` leaves out. */
-const OTHER_READS: readonly TikvCall["method"][] = [
-  "KvPessimisticLock",
-  "RawBatchScan",
-  "RawChecksum",
-];
+/** The reads that `isReadOrLock` leaves out. */
+const OTHER_READS: readonly TikvCall["method"][] = ["RawBatchScan", "RawChecksum"];
 
 export class Activity {
   #writeMs = -Infinity;
@@ -28,7 +25,7 @@ export class Activity {
   note(target: Target, outcome: Outcome, nowMs: number): void {
     if (!isSuccess(outcome) || hasMetLock(outcome)) this.#failureMs = nowMs;
     else if (isWrite(target)) this.#writeMs = nowMs;
-    else if (isRead(target) || OTHER_READS.includes(target.exchange.call.method))
+    else if (isReadOrLock(target.request) || OTHER_READS.includes(target.exchange.call.method))
       this.#readMs = nowMs;
   }
 

@@ -1,7 +1,7 @@
 /** Tells the calls that a client makes for itself from the program's. They get no faults. */
-import { PREFIX_BYTES } from "../../../engine/base/keyspace.ts";
-import { APIVersion, type Context } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import type { Context } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
+import { prefixBytesOf } from "../../../sim/frontends/proptest/calls/requests.ts";
 import type { Exchange } from "../../relay/exchange.ts";
 
 interface Fields {
@@ -37,7 +37,6 @@ export class OwnCalls {
       this.#isProbeKnown = !isUntraced;
     }
     const { context, key } = call.request as Fields;
-    const prefixBytes = context?.apiVersion === APIVersion.V2 ? PREFIX_BYTES : 0;
-    return habits.warmsUp && isRaw && key?.length === prefixBytes;
+    return habits.warmsUp && isRaw && key?.length === prefixBytesOf(context);
   }
 }

@@ -1,31 +1,28 @@
 /** Estimates which requests are a program's retries after a fault, so that those can succeed. */
-import { RECOVERY } from "../../../sim/frontends/proptest/calls/rates.ts";
+import { Recovery } from "../../../sim/frontends/proptest/calls/rates.ts";
 import { remember } from "../../bounded.ts";
 import { isWrite, type Target } from "./targets.ts";
 
 export class Retries {
   /** By key, the faults since it was last written. */
   readonly #byKey = new Map<string, number>();
-  /** The faults from which the program has not recovered, and its requests since the last. */
-  #faults = 0;
-  #requests = 0;
+  readonly #recovery = new Recovery();
 
   /** The number of faults that this request may be a retry after. */
   faultsBefore(target: Target): number {
-    return Math.max(this.#faults, this.#byKey.get(seriesOf(target)) ?? 0);
+    return Math.max(this.#recovery.faults, this.#byKey.get(seriesOf(target)) ?? 0);
   }
 
   noteFault(target: Target): void {
     const series = seriesOf(target);
     remember(this.#byKey, series, (this.#byKey.get(series) ?? 0) + 1);
-    this.#faults += 1;
-    this.#requests = 0;
+    this.#recovery.noteFault();
   }
 
   /** For a request that has succeeded without a fault. */
   noteSuccess(target: Target): void {
     if (isWrite(target)) this.#byKey.delete(seriesOf(target));
-    if (isWrite(target) || ++this.#requests === RECOVERY) this.#faults = 0;
+    this.#recovery.noteSpared(isWrite(target));
   }
 }
 

@@ -1,11 +1,12 @@
 /** Counts the requests of one run for its coverage. */
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
+import { isReadOrLock } from "../../../sim/frontends/proptest/calls/catalog.ts";
 import { type Coverage, MAX_SORTS, type Operation, type Tally } from "./coverage.ts";
 import { remember } from "../../bounded.ts";
 import { traceOf } from "./own-calls.ts";
 import { shapeOfKey } from "./sorts.ts";
-import { isRead, shownKeys, type Target } from "./targets.ts";
+import { shownKeys, type Target } from "./targets.ts";
 
 /** Mutable. What has become of one commit, write or read. */
 interface Fate {
@@ -106,7 +107,7 @@ export class Tallies {
 }
 
 function operationOf(target: Target): Operation {
-  if (isRead(target) || target.request.kind === "lock") return "read";
+  if (isReadOrLock(target.request)) return "read";
   return target.request.kind === "write" ? "write" : "commit";
 }
 

@@ -1,8 +1,6 @@
 /** Names the calls that pass a relay, and tells the program's requests from their repeats. */
 import { createHash } from "node:crypto";
 import { EMPTY_KEY, type Key } from "../../../engine/base/bytes.ts";
-import { crc32 } from "../../../engine/base/checksum.ts";
-import { PREFIX_BYTES } from "../../../engine/base/keyspace.ts";
 import * as rpc from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../../engine/protocol/services.ts";
 import * as requests from "../../../sim/frontends/proptest/calls/requests.ts";
@@ -39,9 +37,6 @@ const { DO_PESSIMISTIC_CHECK } = rpc.PrewriteRequest_PessimisticAction;
 /** A request at which no fault begins, but that a cut may fail, such as a heartbeat. */
 const OTHER: requests.Request = { kind: "status check", keys: [], tables: [] };
 
-export const isRead = ({ request }: Pick<Target, "request">): boolean =>
-  request.kind === "read" || request.kind === "scan";
-
 /** Whether the success of this request changes what others read. */
 export const isWrite = ({ request, commits }: Target): boolean =>
   commits || request.kind === "write";
@@ -77,7 +72,7 @@ export class Targets {
 
   of(exchange: Exchange): Target {
     const { call } = exchange;
-    const request = requests.requestOf(call) ?? queryOf(call) ?? OTHER;
+    const request = requests.requestOf(call) ?? OTHER;
     const txn = this.#transactions.of(call);
     const { kind, keys, checksum } = request;
     const text = `${call.method} ${txn?.startTs} ${checksum} ${keys.join()}`;
@@ -120,21 +115,6 @@ export class Targets {
     const tables = new Set([...names].map(shapeOf).sort());
     return requests.siteOf({ kind: request.kind, tables: [...tables] });
   }
-}
-
-/** A request to the coprocessor is a scan, whose keys are the starts of its ranges. */
-function queryOf(call: TikvCall): requests.Request | undefined {
-  if (call.method !== "Coprocessor" || call.request.ranges.length === 0) return undefined;
-  const { context, ranges, data } = call.request;
-  return {
-    kind: "scan",
-    keys: ranges.map(({ start }) => start),
-    prefixBytes: context?.apiVersion === rpc.APIVersion.V2 ? PREFIX_BYTES : 0,
-    range: { start: ranges[0]!.start, end: ranges.at(-1)!.end },
-    // Two queries of a transaction can have the same ranges.
-    checksum: crc32(data, 0, data.length),
-    tables: [],
-  };
 }
 
 function lockedKeysOf(call: TikvCall): readonly Key[] {

@@ -1,16 +1,11 @@
 /** What the relay has seen of the latest transactions, and the cycles among them. */
 import { inRange, type Key, keyAfter } from "../../../engine/base/bytes.ts";
-import { PREFIX_BYTES } from "../../../engine/base/keyspace.ts";
 import { MAX_TIMESTAMP } from "../../../engine/base/timestamp.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
-import {
-  APIVersion,
-  type Context,
-  Op,
-  type ScanResponse,
-} from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { type Context, Op, type ScanResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
-import type { Request } from "../../../sim/frontends/proptest/calls/requests.ts";
+import { isReadOrLock } from "../../../sim/frontends/proptest/calls/catalog.ts";
+import { prefixBytesOf, type Request } from "../../../sim/frontends/proptest/calls/requests.ts";
 import * as graphs from "../../../proptest/report/dependencies.ts";
 import { remember } from "../../bounded.ts";
 import { valueOf } from "./sorts.ts";
@@ -95,7 +90,7 @@ export class Transactions {
   /** For a request that the store has carried out. */
   noteSuccess(txn: Transaction, call: TikvCall, request: Request, response: unknown): void {
     const reply = { method: call.method, response } as TikvReply;
-    txn.hasRead ||= ["read", "scan", "lock"].includes(request.kind);
+    txn.hasRead ||= isReadOrLock(request);
     if (call.method === "KvCommit") this.#commit(txn, call.request.commitVersion);
     else if (reply.method === "KvPrewrite") {
       const { onePcCommitTs, minCommitTs } = reply.response;
@@ -131,7 +126,7 @@ export class Transactions {
   }
 
   #begin(startTs: bigint, context: Context | undefined): Transaction {
-    const prefixBytes = context?.apiVersion === APIVersion.V2 ? PREFIX_BYTES : 0;
+    const prefixBytes = prefixBytesOf(context);
     const name = `T${++this.#count}`;
     const txn: Transaction = {
       name,

@@ -4,7 +4,8 @@
  */
 import type { PlannedFaultEvent } from "../../../base/decisions/schedule.ts";
 import type { CallFaultName } from "../faults.ts";
-import { describeRequest, isWrite, type Request } from "./requests.ts";
+import * as shared from "./catalog.ts";
+import { describeRequest, type Request } from "./requests.ts";
 import type { RequestFault } from "../../../faults/request-fault.ts";
 
 /** A request that a process is about to send. */
@@ -36,14 +37,11 @@ export interface AimedFault extends PlannedFaultEvent {
   readonly strike: RequestFault;
 }
 
-export type Choice = readonly [
-  weight: number,
-  action: RequestFault["action"],
-  moment: RequestFault["moment"],
-  until: RequestFault["until"],
+export interface Choice extends Pick<RequestFault, "action" | "moment" | "until"> {
+  readonly weight: number;
   /** A seed draws one of these durations. `everyFault` takes the first. */
-  seconds: readonly number[],
-];
+  readonly seconds: readonly number[];
+}
 
 /** Longer than the default timeout of any call, and of any two calls. */
 const [CUT, LONG_CUT] = [[65], [125]];
@@ -57,64 +55,77 @@ const DELAY = [3, 0.02, 0.2, 1, 3, 10];
 const COLLECTED = [660];
 
 /** Lets a write overlap with as many others as it can without a conflict. */
-export const OVERLAP: Choice = [1, "hold", "request", "rival", HOLD];
+export const OVERLAP: Choice = { ...shared.HELD_REQUEST, until: "rival", weight: 1, seconds: HOLD };
 
 /** Lets the others do all that they can between a call's reads and its write. */
-export const OVERTAKEN: Choice = [1, "hold", "request", "time", HOLD];
+export const OVERTAKEN: Choice = {
+  ...shared.HELD_REQUEST,
+  until: "time",
+  weight: 1,
+  seconds: HOLD,
+};
 
 /** Lets the requests of others reach an outside service first, also after a lease has ended. */
-const BEFORE_FETCH: Choice = [1, "pause", "request", "time", [70, 15, 35, 70]];
+const BEFORE_FETCH: Choice = {
+  action: "pause",
+  moment: "request",
+  until: "time",
+  weight: 1,
+  seconds: [70, 15, 35, 70],
+};
 
 const CHOICES: Readonly<Record<CallFaultName, readonly Choice[]>> = {
   "call-failures": [
-    [4, "cut", "request", "failure", CUT],
-    [11, "cut", "answer", "failure", CUT],
-    [1, "cut", "request", "failures", LONG_CUT],
-    [2, "cut", "answer", "failures", LONG_CUT],
-    [3, "late", "request", "failure", CUT],
-    [10, "split", "request", "failure", CUT],
+    { ...shared.LOST_REQUEST, until: "failure", weight: 4, seconds: CUT },
+    { ...shared.LOST_ANSWER, until: "failure", weight: 11, seconds: CUT },
+    { ...shared.LOST_REQUEST, until: "failures", weight: 1, seconds: LONG_CUT },
+    { ...shared.LOST_ANSWER, until: "failures", weight: 2, seconds: LONG_CUT },
+    { ...shared.LATE_WRITE, until: "failure", weight: 3, seconds: CUT },
+    { ...shared.PARTIAL_BATCH, until: "failure", weight: 10, seconds: CUT },
   ],
   "call-crashes": [
-    [3, "crash", "request", "time", DOWN],
-    [3, "crash", "answer", "time", DOWN],
-    [1, "crash", "after", "time", DOWN],
+    { action: "crash", moment: "request", until: "time", weight: 3, seconds: DOWN },
+    { action: "crash", moment: "answer", until: "time", weight: 3, seconds: DOWN },
+    { action: "crash", moment: "after", until: "time", weight: 1, seconds: DOWN },
   ],
   "call-pauses": [
-    [2, "pause", "request", "time", PAUSE],
-    [3, "pause", "answer", "time", PAUSE],
-    [1, "pause", "after", "time", PAUSE],
-    [1, "pause", "request", "key", LONG_PAUSE],
-    [2, "pause", "answer", "key", LONG_PAUSE],
-    [1, "pause", "after", "key", LONG_PAUSE],
+    { action: "pause", moment: "request", until: "time", weight: 2, seconds: PAUSE },
+    { action: "pause", moment: "answer", until: "time", weight: 3, seconds: PAUSE },
+    { action: "pause", moment: "after", until: "time", weight: 1, seconds: PAUSE },
+    { action: "pause", moment: "request", until: "key", weight: 1, seconds: LONG_PAUSE },
+    { action: "pause", moment: "answer", until: "key", weight: 2, seconds: LONG_PAUSE },
+    { action: "pause", moment: "after", until: "key", weight: 1, seconds: LONG_PAUSE },
   ],
   interleavings: [
-    [1, "hold", "request", "read", HOLD],
-    [2, "hold", "request", "write", HOLD],
+    { ...shared.HELD_REQUEST, until: "read", weight: 1, seconds: HOLD },
+    { ...shared.HELD_REQUEST, until: "write", weight: 2, seconds: HOLD },
     OVERLAP,
-    [4, "hold", "request", "table", HOLD],
-    [2, "hold", "request", "key", HOLD],
-    [4, "hold", "request", "time", DELAY],
-    [2, "hold", "answer", "table", HOLD],
-    [2, "hold", "answer", "time", DELAY],
+    { ...shared.HELD_REQUEST, until: "table", weight: 4, seconds: HOLD },
+    { ...shared.HELD_REQUEST, until: "key", weight: 2, seconds: HOLD },
+    { ...shared.HELD_REQUEST, until: "time", weight: 4, seconds: DELAY },
+    { ...shared.HELD_ANSWER, until: "table", weight: 2, seconds: HOLD },
+    { ...shared.HELD_ANSWER, until: "time", weight: 2, seconds: DELAY },
   ],
-  "old-snapshots": [[1, "collect", "after", "time", COLLECTED]],
+  "old-snapshots": [
+    { action: "collect", moment: "after", until: "time", weight: 1, seconds: COLLECTED },
+  ],
 };
 
-function isPossible({ request, canCrash }: Target, [, action, moment, until]: Choice): boolean {
+function isPossible({ request, canCrash }: Target, { action, moment, until }: Choice): boolean {
   const { kind, keys } = request;
   if (kind === "watch" && moment === "request") return false;
   if (kind === "sleep" && moment !== "after") return false;
   if (action === "crash") return canCrash;
   // An embedded database has no network, and stands still when its process does.
   if (request.isEmbedded === true && action !== "hold") return moment === "after";
-  if (action === "late" || until === "rival") return isWrite(request);
-  if (action === "split") return kind === "write" && keys.some((key) => key !== keys[0]);
+  if (action === "late" || until === "rival") return shared.isWrite(request);
+  if (action === "split") return shared.isRawBatch(request);
   return action !== "hold" || keys.length > 0 || (until !== "table" && until !== "key");
 }
 
 export function faultOf(
   target: Target,
-  [, action, moment, until]: Choice,
+  { action, moment, until }: Choice,
   seconds: number,
 ): AimedFault {
   const { client, site, number, atUs } = target;
@@ -135,4 +146,4 @@ export function choicesOf(target: Target, name: CallFaultName): readonly Choice[
 export const everyFault = (target: Target, names: readonly CallFaultName[]): AimedFault[] =>
   names
     .flatMap((name) => choicesOf(target, name))
-    .map((choice) => faultOf(target, choice, choice[4][0]!));
+    .map((choice) => faultOf(target, choice, choice.seconds[0]!));

@@ -5,11 +5,11 @@
 import { baseOf, type Decisions, seededDraws } from "../../../base/decisions/decisions.ts";
 import { CERTAIN, chance, pick, pickWeighted, quickRandom } from "../../../base/random.ts";
 import type { CallFaultName } from "../faults.ts";
+import { isWrite } from "./catalog.ts";
 import { type AimedFault, choicesOf, faultOf, OVERLAP, OVERTAKEN, type Target } from "./choices.ts";
 import { type AllowsExcess, EXCESS_FACTOR } from "./excess.ts";
 import { LockWaits } from "./lock-waits.ts";
-import { FREQUENT, type Profile, RECOVERY, retryDivisor } from "./rates.ts";
-import { isWrite } from "./requests.ts";
+import { FREQUENT, type Profile, Recovery, retryDivisor } from "./rates.ts";
 import { increment } from "./targets.ts";
 
 /** Decides whether a request has a fault. */
@@ -65,8 +65,7 @@ export function drawingFaults(
   const random = quickRandom();
   const bySource = new Map<number, number>();
   const bySeries = new Map<number, number>();
-  /** By process, the faults from which it has not recovered, and its requests since the last. */
-  const recent = new Map<string, { readonly faults: number; requests: number }>();
+  const recoveries = new Map<string, Recovery>();
   const draw: Draw = (target) => {
     const { client, request, rank, series, repeats } = target;
     const { source = -1, kind } = request;
@@ -75,7 +74,7 @@ export function drawingFaults(
     random.reseed(baseOf(decisions, `fault/${name}/${source}`), 0);
     if (!chance(random, Math.floor(CERTAIN * share))) return undefined;
     // Only repetitions have a lower chance, so that retries succeed.
-    const earlier = Math.max(bySeries.get(series) ?? 0, recent.get(client)?.faults ?? 0);
+    const earlier = Math.max(bySeries.get(series) ?? 0, recoveries.get(client)?.faults ?? 0);
     const excess = Math.max(0, (bySource.get(source) ?? 0) - MAX_FAULTS);
     const isAllowed = excess > 0 && allowsExcess(target);
     const weight =
@@ -84,21 +83,22 @@ export function drawingFaults(
     const divisor = (1 + repeats * repeats) * retryDivisor(earlier);
     random.reseed(baseOf(decisions, `fault/${name}/${client}/${source}/${kind}`), rank);
     if (!chance(random, Math.floor((CERTAIN * rate * weight) / divisor))) return undefined;
-    const choices = choicesOf(target, name).map((one) => [one[0], one] as const);
+    const choices = choicesOf(target, name).map((one) => [one.weight, one] as const);
     if (choices.length === 0) return undefined;
     if (!isAllowed) increment(bySource, source);
     increment(bySeries, series);
     const choice = isSingle && isWrite(request) ? OVERTAKEN : pickWeighted(random, choices);
-    const fault = faultOf(target, choice, pick(random, choice[4]));
+    const fault = faultOf(target, choice, pick(random, choice.seconds));
     if (choice === OVERTAKEN || kind === "fetch") overtakenUntilUs = fault.atUs + fault.lastsUs;
     return fault;
   };
   const drawAny: Draw = (target) => {
     const { client, request } = target;
     if (pairs !== undefined && isWrite(request)) return pairs(target);
-    const [fault, last] = [draw(target), recent.get(client)];
-    if (fault !== undefined) recent.set(client, { faults: (last?.faults ?? 0) + 1, requests: 0 });
-    else if (last && (isWrite(request) || ++last.requests === RECOVERY)) recent.delete(client);
+    const fault = draw(target);
+    const recovery = recoveries.getOrInsertComputed(client, () => new Recovery());
+    if (fault === undefined) recovery.noteSpared(isWrite(request));
+    else recovery.noteFault();
     return fault;
   };
   return isHold ? unlessLockIsDelayed(drawAny) : drawAny;

@@ -3,8 +3,9 @@
  * of their keys, or is held at the same source. A longer hold would only end in a conflict.
  */
 import type { Key } from "../../../../engine/base/bytes.ts";
+import { isWrite } from "./catalog.ts";
 import type { Target } from "./choices.ts";
-import { isWrite, type Request } from "./requests.ts";
+import type { Request } from "./requests.ts";
 
 export class HeldWrites {
   readonly #bySource = new Map<

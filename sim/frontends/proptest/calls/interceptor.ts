@@ -10,6 +10,7 @@ import { later } from "../../../cluster/later.ts";
 import type { Client, Outcome, World } from "../../../kernel/world.ts";
 import type { Send } from "../../../workloads/async-client.ts";
 import { callOf } from "../../../workloads/calls.ts";
+import { isWrite } from "./catalog.ts";
 import { type CallFaults, callFaults } from "./call-faults.ts";
 import type { AimedFault, Target } from "./choices.ts";
 import { reachedIn } from "./outcomes.ts";
@@ -17,7 +18,6 @@ import { ProcessFaults } from "./process-faults.ts";
 import {
   describeRequest,
   hasSucceeded,
-  isWrite,
   type Request,
   requestOf,
   type ResponseFields,

@@ -1,8 +1,9 @@
 /** Notes which of the program's lines have met a crash or an unknown outcome. */
 import type { RequestFault } from "../../../faults/request-fault.ts";
 import type { CallFaultName } from "../faults.ts";
+import { isReadOrLock, isWrite } from "./catalog.ts";
 import { closer, type Encounter, type Hazard, type LineUse, type Reached } from "./reached.ts";
-import { isLibraryWork, isWrite, type Request } from "./requests.ts";
+import { isLibraryWork, type Request } from "./requests.ts";
 import type { CallLine } from "./targets.ts";
 
 export interface Circumstances {
@@ -12,8 +13,6 @@ export interface Circumstances {
   /** The fault that has struck the request, if any. */
   readonly strike: RequestFault | undefined;
 }
-
-const READS: readonly Request["kind"][] = ["read", "scan", "lock"];
 
 /**
  * Takes a read, or a write that has taken effect. So a write has met a crash only if the crash came
@@ -27,8 +26,7 @@ export function noteUse(
 ): void {
   const writes = isWrite(request);
   // The reads of the first process are the test's own checks.
-  if (isLibraryWork(request) || (!writes && (isFirstProcess || !READS.includes(request.kind))))
-    return;
+  if (isLibraryWork(request) || (!writes && (isFirstProcess || !isReadOrLock(request)))) return;
   const encounter = (isMet: boolean): Encounter =>
     isMet ? "met" : isHealed ? "after heal" : "spared";
   const found: Partial<Record<Hazard, Encounter>> = {};

@@ -9,11 +9,12 @@ import { exemptHeartbeats } from "../../../checkers/heartbeats.ts";
 import { isGone } from "../../../cluster/targets.ts";
 import { injectFault } from "../../../faults/fault-event.ts";
 import type { Client, World } from "../../../kernel/world.ts";
+import { isReadOrLock, isWrite } from "./catalog.ts";
 import { type CallFaults, callFaults } from "./call-faults.ts";
 import type { AimedFault } from "./choices.ts";
 import { collectWithin } from "./garbage.ts";
 import { type OpenCall, Outage } from "./outage.ts";
-import { describeRequest, isWrite, type Request } from "./requests.ts";
+import { describeRequest, type Request } from "./requests.ts";
 import { type Access, type Condition, pauseClient, type Wait } from "./waits.ts";
 
 /** After a crash, the others may have to wait this long for the process's locks and leases. */
@@ -165,8 +166,9 @@ export class ProcessFaults {
       reads.some(({ keys, range }) =>
         range ? inRange(key, range.start, range.end) : keys.includes(key),
       );
-    return ({ hasWritten, kind, keys }) => {
-      if (!hasWritten) return until === "read" && ["read", "scan", "lock"].includes(kind);
+    return (access) => {
+      const { hasWritten, keys } = access;
+      if (!hasWritten) return until === "read" && isReadOrLock(access);
       if (until === "table") return keys.some(isRelated);
       return until === "write" || (until === "key" && keys.some((key) => own.has(key)));
     };

@@ -10,8 +10,23 @@ export const FREQUENT: readonly Profile[] = [
   [1, 0.1],
 ];
 
-/** A process has recovered after a write without a fault, or after so many other requests. */
-export const RECOVERY = 8;
+const RECOVERY_REQUESTS = 8;
+
+/** A process has recovered after a write without a fault, or after a few other such requests. */
+export class Recovery {
+  /** The faults from which the process has not recovered. */
+  faults = 0;
+  #requests = 0;
+
+  noteFault(): void {
+    this.faults += 1;
+    this.#requests = 0;
+  }
+
+  noteSpared(isWrite: boolean): void {
+    if (isWrite || ++this.#requests === RECOVERY_REQUESTS) this.faults = 0;
+  }
+}
 
 /** Divides the chance of a request that has had `earlier` faults, so that retries succeed. */
 export const retryDivisor = (earlier: number): number => 1 + 3 * earlier * earlier * earlier;

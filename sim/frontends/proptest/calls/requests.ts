@@ -1,5 +1,5 @@
-/** Classifies the requests that a program's calls send. Faults are aimed at these. */
-import type { Key } from "../../../../engine/base/bytes.ts";
+/** Classifies and names the requests at which `rutile/sim` and `rutile chaos` aim their faults. */
+import { EMPTY_KEY, type Key } from "../../../../engine/base/bytes.ts";
 import { crc32 } from "../../../../engine/base/checksum.ts";
 import { PREFIX_BYTES } from "../../../../engine/base/keyspace.ts";
 import type { KeyRange } from "../../../../engine/base/range.ts";
@@ -35,7 +35,7 @@ export interface Request {
   readonly prefixBytes?: number;
   /** The keys that a scan may read. */
   readonly range?: KeyRange | undefined;
-  /** Of the values that it writes. */
+  /** Of the values that it writes, or of its query. */
   readonly checksum?: number;
   /** True for a prewrite that has no effect without a commit request. */
   readonly needsCommit?: boolean;
@@ -62,6 +62,7 @@ const KINDS: Partial<Record<(TikvCall | PdCall)["method"], RequestKind>> = {
   RawGetKeyTTL: "read",
   KvScan: "scan",
   RawScan: "scan",
+  Coprocessor: "scan",
   KvPessimisticLock: "lock",
   KvPrewrite: "prewrite",
   KvCommit: "commit",
@@ -78,7 +79,7 @@ const KINDS: Partial<Record<(TikvCall | PdCall)["method"], RequestKind>> = {
 const MAX_TABLES = 4;
 export const NAMED_KEYS = 3;
 
-interface KeyFields {
+export interface KeyFields {
   readonly context?: Context;
   readonly key?: Key;
   readonly startKey?: Key;
@@ -86,6 +87,8 @@ interface KeyFields {
   readonly reverse?: boolean;
   readonly value?: Uint8Array;
   readonly primaryKey?: Key;
+  readonly primaryLock?: Key;
+  readonly ranges?: readonly Partial<KeyRange>[];
   readonly keys?: readonly Key[];
   readonly mutations?: readonly {
     readonly key: Key;
@@ -99,22 +102,23 @@ export function requestOf(call: TikvCall | PdCall): Request | undefined {
   const kind = KINDS[call.method];
   if (kind === undefined) return undefined;
   const fields = call.request as KeyFields;
-  const { context, key, startKey, primaryKey, keys, mutations, pairs } = fields;
+  const { context, keys, mutations, pairs } = fields;
   // The client reads no keys in order to find a leader.
   if (keys?.length === 0) return undefined;
   // The client's first raw write to a region is refused, and only fetches the fence.
   if (context?.fence?.term === 0) return undefined;
   const items = mutations?.filter(({ op }) => op !== Op.Lock) ?? pairs;
-  const single = key ?? startKey ?? primaryKey;
-  const all = keys ?? items?.map((item) => item.key) ?? (single ? [single] : []);
-  const prefixBytes = context?.apiVersion === APIVersion.V2 ? PREFIX_BYTES : 0;
+  const all = keysOf(fields, items);
+  const prefixBytes = prefixBytesOf(context);
   const names = all.map((one) => one.slice(prefixBytes));
   return {
     kind,
     keys: all,
     prefixBytes,
     range: kind === "scan" ? rangeOf(fields) : undefined,
-    checksum: checksumOf(items ?? [fields]),
+    checksum: checksumOf(
+      items ?? [call.method === "Coprocessor" ? { value: call.request.data } : fields],
+    ),
     needsCommit:
       call.method === "KvPrewrite" && !call.request.tryOnePc && !call.request.useAsyncCommit,
     lockerTs: call.method === "KvPessimisticLock" ? call.request.startVersion : undefined,
@@ -123,8 +127,24 @@ export function requestOf(call: TikvCall | PdCall): Request | undefined {
   };
 }
 
-const rangeOf = ({ startKey, endKey, reverse }: KeyFields): KeyRange =>
-  reverse === true ? { start: endKey!, end: startKey! } : { start: startKey!, end: endKey! };
+export const prefixBytesOf = (context: Context | undefined): number =>
+  context?.apiVersion === APIVersion.V2 ? PREFIX_BYTES : 0;
+
+/** The keys that a request to a store names. Those of a query are the starts of its ranges. */
+export function keysOf(
+  fields: KeyFields,
+  items: readonly { readonly key: Key }[] | undefined = fields.mutations,
+): readonly Key[] {
+  const single = fields.key ?? fields.startKey ?? fields.primaryKey ?? fields.primaryLock;
+  const starts = fields.ranges?.flatMap(({ start }) => start ?? []);
+  return fields.keys ?? items?.map(({ key }) => key) ?? starts ?? (single ? [single] : []);
+}
+
+function rangeOf({ startKey, endKey, reverse, ranges }: KeyFields): KeyRange {
+  const start = startKey ?? ranges?.[0]?.start ?? EMPTY_KEY;
+  const end = endKey ?? ranges?.at(-1)?.end ?? EMPTY_KEY;
+  return reverse === true ? { start: end, end: start } : { start, end };
+}
 
 const checksumOf = (items: readonly Pick<KeyFields, "value">[]): number =>
   items.reduce(
@@ -152,21 +172,21 @@ export const maskedSiteOf = ({ kind, maskedTables: tables = [] }: Request): stri
 export const siteOf = ({ kind, tables }: Pick<Request, "kind" | "tables">): string =>
   `${kind} ${tables.join(",")}`.trim();
 
-/** A transaction that has only locked keys writes nothing. */
-export const isWrite = ({ kind, keys }: Request): boolean =>
-  kind === "write" || ((kind === "prewrite" || kind === "commit") && keys.length > 0);
-
 /** The client library reads and creates the definitions of collections during other calls. */
 export const isLibraryWork = ({ keys, prefixBytes, range }: Request): boolean =>
   range === undefined &&
   keys.length > 0 &&
   keys.every((key) => isDefinitionKey(key.slice(prefixBytes) as Key));
 
-export function describeRequest({ kind, keys, prefixBytes }: Request): string {
+/** `keyText` gets each key without its keyspace. */
+export function describeRequest(
+  { kind, keys, prefixBytes }: Request,
+  keyText: (key: Key) => string = clientKeyText,
+): string {
   if (keys.length === 0) return kind;
   const named = keys
     .slice(0, NAMED_KEYS)
-    .map((key) => clientKeyText(key.slice(prefixBytes) as Key))
+    .map((key) => keyText(key.slice(prefixBytes) as Key))
     .join(", ");
   const others = keys.length > NAMED_KEYS ? ` and ${keys.length - NAMED_KEYS} more` : "";
   return `${kind} ${kind === "scan" ? "from" : "of"} ${named}${others}`;
@@ -177,10 +197,15 @@ export interface ResponseFields {
   readonly regionError?: object | undefined;
   readonly error?: KeyError | string | undefined;
   readonly errors?: readonly KeyError[];
+  /** The coprocessor has these two fields in place of `error`. */
+  readonly locked?: object | undefined;
+  readonly otherError?: string;
   readonly succeed?: boolean;
   readonly minCommitTs?: bigint;
   readonly onePcCommitTs?: bigint;
 }
 
-export const hasSucceeded = ({ regionError, error, errors, succeed }: ResponseFields): boolean =>
-  regionError === undefined && !error && !errors?.length && succeed !== false;
+export function hasSucceeded(response: ResponseFields): boolean {
+  const { regionError, error, errors, locked, otherError, succeed } = response;
+  return !regionError && !error && !errors?.length && !locked && !otherError && succeed !== false;
+}

@@ -7,9 +7,10 @@
 import { baseOf, type Decisions, seededDraws } from "../../../base/decisions/decisions.ts";
 import { CERTAIN, chance, pick, pickWeighted, quickRandom } from "../../../base/random.ts";
 import type { CallFaultName } from "../faults.ts";
+import { isWrite } from "./catalog.ts";
 import { type Choice, choicesOf, faultOf, type Target } from "./choices.ts";
 import { type Draw, weightOf } from "./draws.ts";
-import { isLibraryWork, isWrite, type Request } from "./requests.ts";
+import { isLibraryWork, type Request } from "./requests.ts";
 
 interface Mix {
   readonly weights: Readonly<Partial<Record<CallFaultName, number>>>;
@@ -167,21 +168,19 @@ function sweeping(
     const choice = pickWeighted(
       random,
       choicesOf(target, name)
-        .filter(([, , , until]) => isSlow || until !== "failures")
+        .filter(({ until }) => isSlow || until !== "failures")
         .map((one) => [weightAt(line, target, one), one] as const),
     );
     line.faults.push(choice);
-    return faultOf(target, isSlow ? choice : quickened(choice), pick(random, choice[4]));
+    return faultOf(target, isSlow ? choice : quickened(choice), pick(random, choice.seconds));
   };
 }
 
 function weightAt({ faults }: Visits, { request }: Target, choice: Choice): number {
-  const [weight, , moment] = choice;
+  const { weight, moment } = choice;
   const isBlind = moment === "answer" && isWrite(request);
   return weight * (faults.includes(choice) ? 1 : NEW_FAULT) * (isBlind ? AT_ANSWER : 1);
 }
 
-const quickened = (choice: Choice): Choice => {
-  const [weight, action, moment, until, seconds] = choice;
-  return until === "failure" ? [weight, action, moment, "quick failure", seconds] : choice;
-};
+const quickened = (choice: Choice): Choice =>
+  choice.until === "failure" ? { ...choice, until: "quick failure" } : choice;
