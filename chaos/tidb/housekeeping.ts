@@ -19,7 +19,10 @@ const INTERNAL = /(?:^|_)internal_/;
 const DDL = /internal_ddl/;
 
 export class Housekeeping {
-  /** Whether a TiDB has called a store. */
+  /**
+   * Whether a TiDB has called a store. Only its mark on a call tells that, because any program may
+   * encode its keys as TiDB does.
+   */
   isSeen = false;
   readonly #tables: Tables;
   /** The start timestamps of TiDB's own transactions, whose last calls may state no source. */
@@ -38,8 +41,9 @@ export class Housekeeping {
     if (key === undefined) return this.isSeen;
     const isMeta = isMetaKey(key);
     if (!isMeta && readTableKey(key) === undefined) return false;
+    if (!INTERNAL.test(source))
+      return this.isSeen && (isMeta || this.#transactions.has(startVersion ?? -1n));
     this.isSeen = true;
-    if (!INTERNAL.test(source)) return isMeta || this.#transactions.has(startVersion ?? -1n);
     if (call.method === "KvPrewrite" && DDL.test(source)) this.#tables.noteSchemaChange();
     if (startVersion !== undefined) remember(this.#transactions, startVersion, true);
     return true;

@@ -39,6 +39,8 @@ export interface TablePage {
 export type ReadTable = (tableId: number) => Promise<TablePage | undefined>;
 
 const SYSTEM_DATABASES = ["mysql", "sys"];
+/** Each partition has an id, and a table has up to 8,192 partitions. */
+const MAX_IDS = 16_384;
 const ROW_ID: Column = {
   name: { O: "_tidb_rowid" },
   type: { Tp: MysqlType.LongLong, Flag: 0, Decimal: 0, Collate: "binary", Elems: null },
@@ -57,9 +59,9 @@ export class Tables {
   /** Resolves when the tables of these keys are known, or TiDB has failed to describe them. */
   async lookUp(keys: readonly Key[]): Promise<void> {
     const ids = new Set(keys.flatMap((key) => readTableKey(key)?.tableId ?? []));
-    await Promise.all(
-      [...ids].map((id) => this.#lookups.getOrInsertComputed(id, () => this.#load(id))),
-    );
+    // One after the other, because one page describes all partitions of its table.
+    for (const id of ids)
+      await (this.#lookups.get(id) ?? remember(this.#lookups, id, this.#load(id), MAX_IDS));
   }
 
   /** A table may have a new name or index now. Its old page serves until the next lookup. */
@@ -108,8 +110,14 @@ export class Tables {
   async #load(id: number): Promise<void> {
     const page = await this.#read(id);
     // After a failure, the next request asks again.
-    if (page === undefined) this.#lookups.delete(id);
-    else remember(this.#pages, id, page);
+    if (page === undefined) return void this.#lookups.delete(id);
+    const partitions = page.table_info.partition?.definitions.map((one) => one.id) ?? [];
+    // A schema may have changed while TiDB answered.
+    const isCurrent = this.#lookups.has(id);
+    for (const one of [id, ...partitions]) {
+      remember(this.#pages, one, page, MAX_IDS);
+      if (isCurrent) void remember(this.#lookups, one, Promise.resolve(), MAX_IDS);
+    }
   }
 }
 

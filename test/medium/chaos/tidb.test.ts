@@ -51,9 +51,11 @@ const query = (table: number, startTs: bigint, context = statement): object => (
 });
 
 /** A relay for a TiDB that describes these tables. */
-function relayFor(pages: Record<number, TablePage>, draw: Draw = replaying([])) {
+async function relayFor(pages: Record<number, TablePage>, draw: Draw = replaying([])) {
   const page = async (path: string): Promise<unknown> => pages[Number(path.split("/").at(-1))];
-  return relayOf(draw, "go", undefined, { tidb: { page } as TidbServer });
+  const relay = relayOf(draw, "go", undefined, { tidb: { page } as TidbServer });
+  await relay.call("KvGet", { context: { requestSource: "leader_internal_meta" }, key: META });
+  return relay;
 }
 
 async function nameOf(page: TablePage, key: Key): Promise<string | undefined> {
@@ -95,7 +97,7 @@ test("a key is named by its table, partition, index and values", async () => {
 test("TiDB's own calls and those for system tables get no faults, and are not counted", async () => {
   const drawn: string[] = [];
   const pages = { 4: pageOf("mysql.user"), 7: pageOf("shop.orders") };
-  const { call, injector } = relayFor(pages, ({ site }) => void drawn.push(site));
+  const { call, injector } = await relayFor(pages, ({ site }) => void drawn.push(site));
   const own = { requestSource: "retry_leader_leader_internal_stats" };
   await call("KvGet", { key: META, version: 1n });
   await call("Coprocessor", query(7, 2n, own));
@@ -110,14 +112,36 @@ test("TiDB's own calls and those for system tables get no faults, and are not co
   assert.is(injector.traffic.calls, 2);
 });
 
+test("a program that encodes its keys as TiDB does is not taken for TiDB", async () => {
+  let draws = 0;
+  const { begin, injector } = relayOf(() => void (draws += 1), "go");
+  for (const key of [META, row(7, 1)]) await begin().get(key);
+  await begin().scan("", "");
+  assert.is(draws, 3);
+  assert.not.ok(injector.traffic.housekeeping.isSeen);
+});
+
+test("one page serves all partitions of a table", async () => {
+  const definitions = Array.from({ length: 8192 }, (_, id) => ({ id, name: { O: `p${id}` } }));
+  let reads = 0;
+  const tables = new Tables(async () => {
+    reads += 1;
+    return pageOf("shop.events", { partition: { definitions } });
+  });
+  await tables.lookUp(definitions.map(({ id }) => row(id, 1)));
+  assert.is(reads, 1);
+  assert.is(tables.rowOf(row(0, 1)), "shop.events[p0](id=1)");
+  assert.is(tables.rowOf(row(8191, 1)), "shop.events[p8191](id=1)");
+});
+
 test("a query fails with a store's error, which the summary counts for its table", async () => {
   const draw = replaying([fault("store-error", "scan shop.orders")]);
-  const { call, injector, acted, arrived } = relayFor({ 7: pageOf("shop.orders") }, draw);
+  const { call, injector, acted, arrived } = await relayFor({ 7: pageOf("shop.orders") }, draw);
   assert.is(await call("Coprocessor", query(7, 1n)), LOST);
   const repeat = await call("Coprocessor", query(7, 1n));
   assert.match(repeat.ok ? (repeat.response as { otherError: string }).otherError : "", "IO error");
   assert.not.ok(isSuccess(repeat));
-  assert.is(arrived.length, 0);
+  assert.not.ok(arrived.some(({ method }) => method === "Coprocessor"));
   assert.is(acted[0]!.request, "T1's scan from shop.orders");
   assert.ok(isSuccess(await call("Coprocessor", query(7, 2n))));
   assert.equal(describeCoverage(injector.traffic.tallies.coverage).slice(1), [
@@ -129,7 +153,7 @@ test("a query fails with a store's error, which the summary counts for its table
 
 test("a saved fault finds its row although the table has another id", async () => {
   const saved = fault("busy", "read shop.orders", { number: 9, key: "shop.orders(id=2)" });
-  const { begin, acted } = relayFor({ 31: pageOf("shop.orders") }, replaying([saved]));
+  const { begin, acted } = await relayFor({ 31: pageOf("shop.orders") }, replaying([saved]));
   for (const id of [1, 2, 3]) await begin().get(row(31, id));
   assert.equal(
     acted.map(({ request }) => request),
@@ -139,7 +163,7 @@ test("a saved fault finds its row although the table has another id", async () =
 
 test("a table is looked up again after DDL, and keeps its id if TiDB does not describe it", async () => {
   const pages: Record<number, TablePage> = {};
-  const { begin, call, acted } = relayFor(pages, ({ site }) => fault("busy", site));
+  const { begin, call, acted } = await relayFor(pages, ({ site }) => fault("busy", site));
   await begin().get(row(7, 1));
   pages[7] = pageOf("shop.old");
   await begin().get(row(7, 1));
@@ -154,7 +178,7 @@ test("a table is looked up again after DDL, and keeps its id if TiDB does not de
 });
 
 test("a write over a row that a query has missed is named a lost update", async () => {
-  const { begin, call, injector } = relayFor({ 7: pageOf("shop.stock") });
+  const { begin, call, injector } = await relayFor({ 7: pageOf("shop.stock") });
   const [first, second] = [begin(), begin()];
   await call("Coprocessor", query(7, 1n));
   await second.commit(row(7, 1));
