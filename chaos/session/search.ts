@@ -2,9 +2,11 @@
  * Runs the seeds, `--jobs` of them at once. The first failure cancels the other runs, unless the
  * user has asked to keep going. The reruns of a failure begin when no seed runs any more.
  */
+import type { Size } from "../cluster/cluster.ts";
 import { RunFailure } from "../failure.ts";
-import { type Draw, drawing, sparedBy } from "../faults/draws.ts";
+import { type Draw, drawing, replaying, sparedBy } from "../faults/draws.ts";
 import { type Mix, mixOf, sizeFor } from "../faults/kinds.ts";
+import { NO_COVERAGE } from "../faults/traffic/coverage.ts";
 import { describeStall, headline } from "../report.ts";
 import type { Result } from "../run.ts";
 import { failureAdvice, noFaultAdvice, noRequestAdvice } from "./advice.ts";
@@ -101,12 +103,19 @@ export class Search {
   /** A seed may spare all requests of a short program. It then runs again, and spares none. */
   async #runMix(name: string, seed: number, mix: Mix): Promise<Result> {
     const size = sizeFor(mix.kinds);
-    if (mix.kinds.length === 0) return this.#runner.run(name, size, () => undefined);
+    if (mix.kinds.length === 0) return this.#runWithoutFaults(name, size);
     const result = await this.#runner.run(name, size, () => this.#drawing(seed, mix));
     const { failure, faults, wasUnused } = result;
     const passedWithoutFault = failure === undefined && !wasUnused && faults.length === 0;
     if (this.#isStopped || !passedWithoutFault || sparedBy(seed, mix) === 0) return result;
     return this.#runner.run(name, size, () => this.#drawing(seed, mix, 0));
+  }
+
+  /** With TiDB, relays only watch whether a statement arrives. */
+  async #runWithoutFaults(name: string, size: Size): Promise<Result> {
+    const draw = this.#runner.options.tidb === undefined ? undefined : replaying([]);
+    const result = await this.#runner.run(name, size, () => draw);
+    return { ...result, coverage: NO_COVERAGE, lateRequests: 0 };
   }
 
   #drawing(seed: number, mix: Mix, spared?: number): Draw {

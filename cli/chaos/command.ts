@@ -114,17 +114,14 @@ function usageProblem(program: readonly string[], flags: Flags): string | undefi
   const fixed = flags.pdPort !== undefined ? "pd" : flags.tidbPort && "tidb";
   if ((flags.jobs ?? 1) > 1 && fixed !== undefined)
     return `--jobs cannot be used with --${fixed}-port, because each run needs a port of its own. Leave out --jobs, or pass the address with --env NAME={${fixed}}`;
-  return tidbProblem(program, flags);
+  return tidbProblem(flags);
 }
 
-function tidbProblem(program: readonly string[], flags: Flags): string | undefined {
-  const { tidb, tidbPort, pdPort, env = [], setup = "", check = "" } = flags;
+function tidbProblem({ tidb, tidbPort, pdPort, env = [] }: Flags): string | undefined {
   if (tidbPort !== undefined && tidbPort === pdPort) return "--tidb-port and --pd-port must differ";
   if (tidb !== undefined) return undefined;
-  // A shell's own variable is no placeholder.
-  const placeholder = /(?<!\$)\{tidb(?:-port)?\}/.exec(
-    [...program, ...env, setup, check].join(" "),
-  );
+  // In a command, the same text may be a variable of a shell or a script.
+  const placeholder = /(?<!\$)\{tidb(?:-port)?\}/.exec(env.join(" "));
   const user = tidbPort === undefined ? placeholder?.[0] : "--tidb-port";
   return user && `${user} needs --tidb, with the path of tidb-server`;
 }

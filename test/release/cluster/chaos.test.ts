@@ -114,11 +114,16 @@ const SERVING = `require("node:http")
 test("with --tidb the commands get the address of a TiDB on loopback without telemetry", async () => {
   const line = "echo $RUTILE_TIDB $MYSQL_HOST:$MYSQL_TCP_PORT $URL {tidb-port}";
   const flags = ["--tidb", mockTidb(SERVING), "--env", "URL=mysql://{tidb}", "--setup", line];
-  const said = await chaos(0, ...flags, "--faults", "none", "true");
+  const said = await chaos(2, ...flags, "--faults", "none", "true");
+  assert.match(said, "error: no statement of the program", "even without faults");
   const [, host, port, setting] = readFileSync(join(folder, "seen"), "utf8").split("\n");
   assert.equal([host, setting], ["127.0.0.1", "enable-telemetry = false"]);
   const address = `${host}:${port}`;
   assert.ok(said.startsWith(`${address} ${address} mysql://${address} ${port}\n`), said);
+});
+
+test("without --tidb, a command keeps the text {tidb}", async () => {
+  assert.match(await chaos(0, "--faults", "none", "echo", "{tidb}"), /^\{tidb\}\n/);
 });
 
 test("a TiDB that is missing, fails to start or ends is not the program's failure", async () => {
