@@ -8,11 +8,11 @@ const PD_CAUSES = [
   "It connects to a fixed port. Use --pd-port, as in --pd-port 2379.",
   "It uses SQL. Use --tidb with the path of tidb-server.",
 ];
-const ONLY_DDL = "It only changes schemas or reads system tables, which gets no faults.";
+const ONLY_DDL = "It only changes schemas or uses system tables. Such statements get no faults.";
 const TIDB_CAUSES = [
   "It does not read TiDB's address from RUTILE_TIDB. Use --env, as in --env 'DATABASE_URL=mysql://root@{tidb}/test'.",
   "It connects to a fixed port. Use --tidb-port, as in --tidb-port 3306.",
-  "It logs in otherwise than as root without a password, or needs another database than test. Create those in --setup.",
+  "It needs its own user, password or database. TiDB has only the user root and the database test, so create others in --setup.",
   ONLY_DDL,
 ];
 const OWN_TIDB_CAUSES = [
