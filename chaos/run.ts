@@ -1,4 +1,7 @@
-/** One run: a new cluster, the setup, the program under faults, and the check. */
+/**
+ * One run: a new cluster, TiDB if the user asks for it, the setup, the program under faults, and
+ * the check.
+ */
 import { awakeMs, suspendedMs } from "./clock.ts";
 import { Cluster, type Size } from "./cluster/cluster.ts";
 import { resolveLocks } from "./cluster/locks.ts";
@@ -7,11 +10,12 @@ import type { Settings } from "./cluster/settings.ts";
 import { RunFailure } from "./failure.ts";
 import { type Acted, type Draw, type Injected, Injection } from "./faults/injection.ts";
 import type { Silence } from "./faults/traffic/activity.ts";
-import type { Variables } from "./processes/environment.ts";
+import type { Addresses, Variables } from "./processes/environment.ts";
 import { type FailedTest, failedTests } from "./processes/failed-tests.ts";
 import { lastLines } from "./processes/output.ts";
 import { type Launch, type OutputMode, runProgram } from "./processes/program.ts";
 import { Workspace } from "./processes/workspace.ts";
+import type { Bootstrap } from "./tidb/bootstrap.ts";
 
 /** What all runs of one command have in common. */
 export interface Subject {
@@ -22,6 +26,8 @@ export interface Subject {
   readonly timeoutMs: number;
   readonly variables: Variables;
   readonly settings: Settings;
+  /** Without it, TiDB creates its system tables in each run. */
+  readonly bootstrap?: Bootstrap | undefined;
 }
 
 export interface Plan {
@@ -31,7 +37,7 @@ export interface Plan {
   readonly outputMode: OutputMode;
   readonly onActed: ((acted: Acted) => void) | undefined;
   /** Takes the place of the program. Returns a test of whether the cluster is to stop. */
-  readonly serve?: ((pd: string) => () => boolean) | undefined;
+  readonly serve?: ((addresses: Addresses) => () => boolean) | undefined;
 }
 
 export type Step = "setup" | "program" | "check";
@@ -68,7 +74,7 @@ export interface Result extends Injected {
 }
 
 export interface Progress {
-  readonly stage: Step | "starting" | "recovering";
+  readonly stage: Step | "starting" | "starting TiDB" | "recovering";
   readonly ms: number;
   readonly requests: number;
   readonly faults: number;
@@ -107,6 +113,7 @@ export class Run {
     const suspendedBeforeMs = suspendedMs();
     try {
       await this.#cluster.open(size, draw && this.#injection.intercept);
+      await this.#startTidb();
       await this.#setUp();
       let failure = await this.#runProgram();
       const wasUnused = draw !== undefined && this.#injection.requests === 0;
@@ -137,6 +144,15 @@ export class Run {
     this.#cluster.problem ??= "the run was cancelled";
   }
 
+  async #startTidb(): Promise<void> {
+    const { tidb } = this.#subject.settings;
+    if (tidb === undefined) return;
+    this.#stage = "starting TiDB";
+    const { bootstrap } = this.#subject;
+    const start = (): Promise<void> => this.#cluster.startTidb(tidb);
+    await (bootstrap === undefined ? start() : bootstrap.around(this.#cluster.pd, start));
+  }
+
   async #setUp(): Promise<void> {
     const { setup } = this.#subject;
     if (setup === undefined) return;
@@ -153,7 +169,7 @@ export class Run {
     this.#injection.start();
     if (serve === undefined)
       return this.#launch("program", this.#subject.program, () => this.#injection.isOverdue());
-    await this.#cluster.waitFor(serve(this.#cluster.pd), Infinity);
+    await this.#cluster.waitFor(serve(this.#cluster.addresses), Infinity);
     return undefined;
   }
 
@@ -192,7 +208,7 @@ export class Run {
     const { problem, output } = await runProgram(this.#workspace, {
       command,
       variables,
-      pd: cluster.pd,
+      addresses: cluster.addresses,
       outputMode: this.#plan.outputMode,
       mustEnd: (outputMs) => {
         if (cluster.problem !== undefined || !isOverdue()) return cluster.problem;

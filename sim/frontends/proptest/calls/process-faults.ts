@@ -2,17 +2,19 @@
  * Applies faults to one life of a process: it crashes, pauses, is cut off, or waits for a message.
  */
 import { inRange, type Key } from "../../../../engine/base/bytes.ts";
+import { outageOf } from "../../../../client/core/calls/error-texts.ts";
 import type { CallOptions } from "../../../../client/core/ports.ts";
 import { narrateNow } from "../../../base/trace/trace.ts";
 import { exemptHeartbeats } from "../../../checkers/heartbeats.ts";
 import { isGone } from "../../../cluster/targets.ts";
 import { injectFault } from "../../../faults/fault-event.ts";
 import type { Client, World } from "../../../kernel/world.ts";
+import { isReadOrLock, isWrite } from "./catalog.ts";
 import { type CallFaults, callFaults } from "./call-faults.ts";
 import type { AimedFault } from "./choices.ts";
 import { collectWithin } from "./garbage.ts";
 import { type OpenCall, Outage } from "./outage.ts";
-import { describeRequest, isWrite, type Request } from "./requests.ts";
+import { describeRequest, type Request } from "./requests.ts";
 import { type Access, type Condition, pauseClient, type Wait } from "./waits.ts";
 
 /** After a crash, the others may have to wait this long for the process's locks and leases. */
@@ -50,6 +52,14 @@ export class ProcessFaults {
     return this.#outage?.isOver === false;
   }
 
+  /** What the client is told of a lost request in place of "no answer", if anything. */
+  get outageText(): string | undefined {
+    const untilUs = this.isCutOff ? this.#outage!.announcedUntilUs : undefined;
+    return untilUs === undefined
+      ? undefined
+      : outageOf(Math.floor((untilUs - this.#world.timeUs) / 1000));
+  }
+
   reconnect(): void {
     this.#outage?.end();
   }
@@ -82,6 +92,8 @@ export class ProcessFaults {
 
   cutOff(fault: AimedFault, onEnd?: () => void): void {
     this.#outage = new Outage(this.#world, this.#client, fault, this.open, onEnd);
+    // A whole timeout would have outlasted the locks that the call cannot remove.
+    if (fault.strike.until === "quick failure") this.#leaveLocks();
   }
 
   /** Resolves when the message may go on. Only a hold takes time. */
@@ -101,6 +113,10 @@ export class ProcessFaults {
   #crash({ lastsUs }: AimedFault): void {
     this.#client.guest?.crash?.(lastsUs);
     this.#faults.waits.begin(TAKEOVER_US);
+    this.#leaveLocks();
+  }
+
+  #leaveLocks(): void {
     const untilUs = this.#world.timeUs + this.#lockedUs;
     this.#faults.lockedUntilUs = Math.max(this.#faults.lockedUntilUs, untilUs);
   }
@@ -150,8 +166,9 @@ export class ProcessFaults {
       reads.some(({ keys, range }) =>
         range ? inRange(key, range.start, range.end) : keys.includes(key),
       );
-    return ({ hasWritten, kind, keys }) => {
-      if (!hasWritten) return until === "read" && ["read", "scan", "lock"].includes(kind);
+    return (access) => {
+      const { hasWritten, keys } = access;
+      if (!hasWritten) return until === "read" && isReadOrLock(access);
       if (until === "table") return keys.some(isRelated);
       return until === "write" || (until === "key" && keys.some((key) => own.has(key)));
     };

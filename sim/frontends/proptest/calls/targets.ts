@@ -4,14 +4,22 @@
  */
 import type { Key } from "../../../../engine/base/bytes.ts";
 import type { Client, World } from "../../../kernel/world.ts";
+import { isWrite } from "./catalog.ts";
 import type { Target } from "./choices.ts";
-import { isWrite, maskedSiteOf, type Request, siteOf } from "./requests.ts";
+import { maskedSiteOf, type Request, siteOf } from "./requests.ts";
 import type { Waits } from "./waits.ts";
+
+/** The lines of the program through which a call has come. A run has one object for each path. */
+export interface CallLine {
+  readonly path: string;
+  /** The host formats it for people. */
+  readonly stack: { readonly stack?: string };
+}
 
 /** What the host knows of the code that is running. */
 export interface Caller {
-  /** Equal for the calls that come through the same lines of the program. */
-  source(): string;
+  /** The line of the call, and for a commit then the lines that have written in its transaction. */
+  lines(): readonly CallLine[];
   isEmbedded(): boolean;
 }
 
@@ -46,7 +54,8 @@ export class Targets {
   readonly #world: World;
   readonly #waits: Waits;
   readonly #counts = new Map<string, Counts>();
-  readonly #sources = new Map<string, number>();
+  readonly #sources = new Map<CallLine, number>();
+  readonly #lines: CallLine[] = [];
   readonly #lastWrites = new Map<
     Key,
     { readonly source: Request["source"]; readonly number: number }
@@ -61,8 +70,12 @@ export class Targets {
   }
 
   /** Numbers sources by their first use, so that no path or line number decides anything. */
-  numberOf(source: string): number {
-    return this.#sources.getOrInsertComputed(source, () => this.#sources.size);
+  numberOf(line: CallLine): number {
+    return this.#sources.getOrInsertComputed(line, () => this.#lines.push(line) - 1);
+  }
+
+  linesOf({ source, writers = [] }: Request): readonly CallLine[] {
+    return source === undefined ? [] : [source, ...writers].map((one) => this.#lines[one]!);
   }
 
   noteWrite({ name }: Client, { source, kind, keys }: Request): void {
@@ -100,6 +113,7 @@ export class Targets {
       sinceWrite: counts.sinceWrite++,
       request,
       canCrash: guest?.crash !== undefined,
+      restarts: guest?.restarts === true,
       held,
       atUs: this.#world.timeUs,
     };
