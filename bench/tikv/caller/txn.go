@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tikv/client-go/v2/kv"
+	"github.com/tikv/client-go/v2/oracle"
 	"github.com/tikv/client-go/v2/txnkv"
 )
 
@@ -54,6 +55,10 @@ func txnCalls(pd []string, data *rows) map[string]call {
 				must(client.SplitRegions(ctx, some, true, nil))
 			}
 			return nil
+		},
+		"round of GC": func() error {
+			_, err := client.GC(ctx, oracle.GoTimeToTS(time.Now().Add(-10*time.Minute)))
+			return err
 		},
 		"load": func() error { check(load()); return nil },
 		"get":  transaction(func(txn *txnkv.KVTxn) error { return get(txn, data.anyKey()) }),
