@@ -3,6 +3,7 @@
  */
 export { defineScenario } from "./scenarios/define.ts";
 export type {
+  ClusterDefinition,
   CustomWorkload,
   Duration,
   DurationRange,
@@ -10,6 +11,7 @@ export type {
   FaultTarget,
   ScenarioContext,
   ScenarioDefinition,
+  StepDefinition,
 } from "../sim/frontends/custom/definition.ts";
 export { ClientError } from "../client/core/errors.ts";
 export { collection } from "../client/collections/collection.ts";

@@ -191,6 +191,26 @@ export const SCENARIOS: readonly Scenario[] = [
 /** All scenarios, including those that run only by name. */
 export const NAMED_SCENARIOS: readonly Scenario[] = [...SCENARIOS, ...COST_SCENARIOS];
 
+/**
+ * What `rutile sim list` shows: the scenarios that answer a user's question, the simplest first.
+ */
+export const FOR_USERS: readonly string[] = [
+  calm,
+  failover,
+  partitions,
+  crashStorm,
+  powerLoss,
+  clockTrouble,
+  fullDisks,
+  lostDisks,
+  bank,
+  isolation,
+  dataCentres,
+  rollingUpgrade,
+  backups,
+  swarmTransactions,
+].map(({ name }) => name);
+
 /** The scenarios that run the most engine code that the swarms and parts leave out. */
 const FEATURES = [
   "coprocessor",

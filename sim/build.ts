@@ -53,6 +53,7 @@ import { on } from "./kernel/run-state.ts";
 import { REQUEST_SENT } from "./kernel/events.ts";
 import { drawRequestPath } from "./cluster/service/request-path.ts";
 import { withDrawnVariant } from "./runs/variants.ts";
+import { deploy } from "./runs/deployment/servers.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -116,10 +117,17 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
   const variant = withDrawnVariant(decisions, written);
   const features = drawFeatures(decisions, variant);
   const featured = withFeatures(variant, features);
-  const knobs = drawKnobs(decisions, featured, schedule.byReference === true);
+  const { deployment } = written;
+  const drawn = drawKnobs(decisions, featured, schedule.byReference === true);
+  // A schedule cannot change the size of a deployment.
+  const knobs =
+    deployment === undefined
+      ? drawn
+      : { ...drawn, stores: deployment.stores.length, members: deployment.members.length };
   const scenario = withDrawnLength(decisions, featured);
   const profile = drawProfile(decisions, scenario);
-  const nodes = knobs.stores + knobs.members + clientCount(scenario) + options.guests;
+  const probers = deployment === undefined ? 0 : 1;
+  const nodes = knobs.stores + knobs.members + clientCount(scenario) + options.guests + probers;
   const stores: StoreMachine[] = [];
   const members: PlacementMachine[] = [];
   const clients: Client[] = [];
@@ -158,6 +166,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
   for (const store of stores) installPlugins(store, scenario.plugins ?? new Map());
   for (let i = 0; i < knobs.members; i++) members.push(placementMachine(world, i, scenario));
   (world.servers as Machine[]).push(...stores, ...members);
+  if (deployment !== undefined) deploy(world, deployment);
   return { world, features, scenario, inserts: insertsOf(world), ...addClients(world, scenario) };
 }
 

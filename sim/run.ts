@@ -51,6 +51,8 @@ import {
 } from "./checkers/search/window-coverage.ts";
 import { loseMachineAfterRepair, planMachineLoss, replaceMachine } from "./runs/lost-machine.ts";
 import { missedPreconditions } from "./checkers/preconditions.ts";
+import type { Downtime } from "./runs/deployment/downtime.ts";
+import { rehearse } from "./runs/deployment/rehearsal.ts";
 
 const PLACEMENT_DISASTERS = {
   placement: losePlacement,
@@ -91,6 +93,8 @@ export interface RunResult {
   /** Keys whose history could not be decided within the budget. */
   readonly undecided: number;
   readonly recording: Recording | undefined;
+  /** Measured only in a deployment. */
+  readonly downtime?: Downtime;
 }
 
 /** Runs one seed of a scenario from beginning to end. `drain` is the host's. */
@@ -119,6 +123,22 @@ async function runPhases(
   if (scenario.part !== undefined) {
     const succeeded = await runPart(world, scenario.part, options.untilUs);
     return resultOf(built, options, [], { succeeded, extended: false, stalled: false }, 0);
+  }
+  const { deployment } = scenario;
+  if (deployment !== undefined) {
+    startServers(world);
+    const deployed = { ...scenario, deployment };
+    const { faults, progress, undecided, downtime } = await rehearse(
+      world,
+      deployed,
+      built,
+      driver,
+      options.untilUs,
+    );
+    return {
+      ...resultOf(built, options, faults, progress, undecided),
+      ...(downtime && { downtime }),
+    };
   }
   watchWindows(world);
   // The log of faults lacks disasters, and the suspensions of idle servers under a user's program.

@@ -7,6 +7,7 @@ import { whole } from "../common/numbers.ts";
 import { addRuns } from "./runs.ts";
 import { addSchedules } from "./schedules.ts";
 import { supportedOptions } from "../../sim/runs/supported-options.ts";
+import { FOR_USERS } from "../../scenarios/index.ts";
 
 /** Dependencies of the commands. */
 export interface Simulator {
@@ -37,11 +38,19 @@ export function addCommands(program: Command, simulator: Simulator): void {
 function addList(program: Command, { scenarios, host }: Simulator): void {
   program
     .command("list")
-    .description("print what each scenario does")
+    .description("print the scenarios to begin with")
+    .option("--all", "also print those that test the engine's own mechanisms")
     .option("--options", "print the options that each supports instead")
-    .action(({ options }: { readonly options?: true }) => {
-      for (const one of scenarios)
+    .action(({ all, options }: { readonly all?: true; readonly options?: true }) => {
+      const first = FOR_USERS.flatMap((name) => scenarios.filter((one) => one.name === name));
+      const others = scenarios.filter((one) => !first.includes(one));
+      for (const one of all ? [...first, ...others] : first)
         host.write(`${one.name.padEnd(22)} ${options ? optionsText(one) : one.summary}\n`);
+      if (all) return;
+      host.write(
+        `\n"npm run sim -- list --all" adds ${others.length} scenarios that test the engine's own mechanisms.\n` +
+          "To rehearse your own deployment, begin with examples/zone-loss in Rutile's package.\n",
+      );
     });
 }
 

@@ -21,7 +21,7 @@ import { addOverrides, selectScenarios, sourceOf } from "./selection.ts";
 const ALL = "all";
 /** Unless all are asked for, this fraction of the time goes to scenarios that have had no run. */
 const RESERVE = 1 / 6;
-const LIST = '"npm run sim -- list" shows them';
+const LIST = '"npm run sim -- list --all" shows them';
 
 interface Flags extends Overrides {
   readonly byReference?: true;

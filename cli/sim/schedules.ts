@@ -138,7 +138,7 @@ function subjectOf(
   const isFile = !isScenario(what, simulator);
   // Only a scenario takes these flags, so with one of them `what` is a misspelt scenario.
   if (isFile && (seed ?? byReference ?? stores ?? duration) !== undefined) {
-    command.error(`error: unknown scenario "${what}"; "npm run sim -- list" shows them`);
+    command.error(`error: unknown scenario "${what}"; "npm run sim -- list --all" shows them`);
   }
   return {
     file: isFile ? what : undefined,

@@ -56,6 +56,9 @@ export async function selectScenarios(
         `error: ${source}: --stores for this scenario must be from ${range}, not ${stores}`,
       );
   }
+  for (const one of selected)
+    for (const warning of one.deployment?.warnings ?? [])
+      host.writeError(`sim: warning: ${warning}\n`);
   for (const flag of ["stores", "duration"] as const) {
     const names = selected.filter((one) => supportedOptions(one)[flag] === false).map(sourceOf);
     if (overrides[flag] !== undefined && names.length > 0)

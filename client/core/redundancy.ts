@@ -17,6 +17,7 @@ import {
 } from "../../engine/placement/admin/redundancy/regions.ts";
 import type {
   Change,
+  Decision,
   Evidence,
   Findings,
   Layout,
@@ -58,6 +59,11 @@ export async function gatherEvidence(
   ]);
   return { ...ofMembers, ...ofStores };
 }
+
+/** Whether the change is refused only for reasons that a later check may no longer find. */
+export const mayPass = ({ objections }: Decision): boolean =>
+  objections.length > 0 &&
+  objections.every(({ cause }) => cause === "changing" || cause === "lagging");
 
 async function memberEvidence(
   change: Change,

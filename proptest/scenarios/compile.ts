@@ -21,6 +21,12 @@ import { validatePlugin } from "../../server/plugins/validate.ts";
 import { USER_KNOBS } from "../../sim/runs/knobs.ts";
 import { NO_WORKLOAD, type Workload } from "../../sim/workloads/spec.ts";
 import { MAX_STORES } from "../../sim/runs/supported-options.ts";
+import {
+  DEPLOYMENT_FIELDS,
+  type DeploymentPlan,
+  readDeployment,
+} from "../../sim/frontends/custom/read-deployment.ts";
+import { MAX_MEMBERS } from "../../sim/frontends/custom/read-topology.ts";
 
 const MAX_CLIENTS = 100;
 
@@ -36,29 +42,45 @@ const FIELDS = [
   "workload",
   "invariants",
   "plugins",
+  "steps",
+  "bounds",
 ];
 
-export function compileScenario(definition: unknown): Scenario {
+/** A long deployment has at most about so many operations of each client, to keep its run fast. */
+const DEPLOYED_OPERATIONS = 100;
+
+/** A result with a `plan` can run only once the host has read the plan's files. */
+export function compileScenario(
+  definition: unknown,
+): Scenario & { readonly plan?: DeploymentPlan } {
   const fields = readObject("", definition, FIELDS);
   const {
     name = "custom",
     summary = "a custom scenario",
     cluster = {},
     duration = "20s",
-    recovery = "60s",
     faults = [],
   } = fields;
-  const shape = readObject("cluster", cluster, ["stores", "members", "replicas"]);
-  const stores = readInteger("cluster.stores", shape["stores"] ?? 3, 1, MAX_STORES);
-  const members = readChoice("cluster.members", shape["members"] ?? 3, [1, 3]);
+  const shape = readObject("cluster", cluster, [
+    "stores",
+    "members",
+    "replicas",
+    ...DEPLOYMENT_FIELDS,
+  ]);
+  const settings = readChoice("settings", fields["settings"] ?? "usual", ["usual", "drawn"]);
+  const durationMs = readDuration("duration", duration);
+  const plan = readDeployment(fields, shape, durationMs);
+  const stores =
+    plan?.stores.length ?? readInteger("cluster.stores", shape["stores"] ?? 3, 1, MAX_STORES);
+  const members =
+    plan?.members.length ?? readInteger("cluster.members", shape["members"] ?? 3, 1, MAX_MEMBERS);
   // The simulator caps the default at the number of stores.
   const replicas =
     shape["replicas"] === undefined
       ? 3
       : readInteger("cluster.replicas", shape["replicas"], 1, stores);
-  const settings = readChoice("settings", fields["settings"] ?? "usual", ["usual", "drawn"]);
-  const durationMs = readDuration("duration", duration);
-  const { clients, ...load } = readWorkload(fields);
+  const usualMs = Math.max(200, plan ? Math.round(durationMs / DEPLOYED_OPERATIONS) : 0);
+  const { clients, ...load } = readWorkload(fields, usualMs);
   const nodes = { store: stores, pd: members, client: clients };
   return {
     name: readString("name", name),
@@ -66,18 +88,25 @@ export function compileScenario(definition: unknown): Scenario {
     cluster: { stores: [stores], members: [members], replicas: [replicas] },
     ...load,
     plugins: readPlugins(fields["plugins"] ?? {}),
-    ...readFaults(faults, { nodes, durationMs, hasCustomClients: load.driver !== undefined }),
+    ...readFaults(faults, {
+      nodes,
+      durationMs,
+      hasCustomClients: load.driver !== undefined,
+      topology: plan,
+    }),
     network: settings === "usual" ? "calm" : "any",
     safetyMs: durationMs,
-    livenessMs: readDuration("recovery", recovery),
+    livenessMs: readDuration("recovery", fields["recovery"] ?? (plan ? "10m" : "60s")),
     settings,
     extreme: [],
     knobs: USER_KNOBS,
+    ...(plan && { plan }),
   };
 }
 
 function readWorkload(
   definition: Fields,
+  usualIntervalMs: number,
 ): Pick<Scenario, "workload" | "driver"> & { readonly clients: number } {
   const { workload: given = "registers" } = definition;
   const value = typeof given === "string" ? { type: given } : readObject("workload", given);
@@ -85,7 +114,10 @@ function readWorkload(
   const own = isBuiltIn ? [] : ["setup", "operations", "ambient"];
   const workload = readObject("workload", value, ["type", "clients", "interval", ...own]);
   const clients = readInteger("workload.clients", workload["clients"] ?? 3, 1, MAX_CLIENTS);
-  const intervalMs = readDuration("workload.interval", workload["interval"] ?? "200ms");
+  const intervalMs = readDuration(
+    "workload.interval",
+    workload["interval"] ?? `${usualIntervalMs}ms`,
+  );
   if (isBuiltIn) {
     const extra = ["state", "invariants"].find((field) => definition[field] !== undefined);
     if (extra !== undefined)

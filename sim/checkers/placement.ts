@@ -14,6 +14,7 @@ import { hostOf, RACK, RACKS } from "../cluster/configs.ts";
 import { placedReplicas } from "../cluster/replicas.ts";
 import type { StoreMachine, World } from "../kernel/world.ts";
 import { leftOutOf } from "../cluster/left-out.ts";
+import { deploymentOf } from "../cluster/deployment.ts";
 
 /**
  * What is wrong, in words. Nothing is demanded while a fault keeps a store out: PD may count on it,
@@ -25,6 +26,8 @@ export function misplaced(
   { catalog, config }: PlacementState,
 ): string | undefined {
   if (world.stores.some((store) => leftOutOf(world).has(store))) return undefined;
+  // The rules of a deployment may be unsatisfiable after its steps. Its report says so.
+  if (deploymentOf(world).deployment !== undefined) return undefined;
   if (catalog.policy.rules.groups.has(GEO_GROUP)) return geoProblem(world, region);
   const { peers } = region;
   const wanted = catalog.maxPeerCount > 0 ? catalog.maxPeerCount : config.maxReplicas;

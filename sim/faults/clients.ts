@@ -6,6 +6,7 @@ import { clientState } from "../cluster/client-state.ts";
 import { later } from "../cluster/later.ts";
 import { clientCalled, isGone } from "../cluster/targets.ts";
 import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+import { PROBER } from "../kernel/names.ts";
 
 const PAUSE_INTERVAL_US = 10_000_000;
 
@@ -24,7 +25,9 @@ export const PAUSE_CLIENT: TimedFault<{ readonly type: "pause_client" }, PausedC
   types: ["pause_client"],
   events: { pause_client: { client: "text" } },
   draw(world, random) {
-    const candidates = world.clients.filter((client) => !isGone(world, client));
+    const candidates = world.clients.filter(
+      (client) => !isGone(world, client) && client.name !== PROBER,
+    );
     if (candidates.length === 0) return undefined;
     return { type: "pause_client", client: pick(random, candidates).name };
   },

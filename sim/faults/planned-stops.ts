@@ -15,6 +15,7 @@ import { serviceOf } from "../kernel/request-path.ts";
 import { on } from "../kernel/run-state.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { lasting, type TimedFault } from "./definition.ts";
+import { order } from "../cluster/admin.ts";
 
 interface PlannedStop {
   readonly type: "planned_stop";
@@ -22,9 +23,22 @@ interface PlannedStop {
 }
 
 const POLL_US = 20_000;
-/** Both are shorter than in production, so that some runs reach them. */
-const HANDOVER_US = 1_500_000;
-const DRAIN_US = 300_000;
+
+/** How long a server waits for each stage of its stop. */
+interface StopLimits {
+  readonly handoverUs: number;
+  /** For the leader of PD. With 0 it does not resign. */
+  readonly resignUs: number;
+  readonly drainUs: number;
+}
+
+export const PRODUCTION_STOP: StopLimits = {
+  handoverUs: 20_000_000,
+  resignUs: 2_000_000,
+  drainUs: 3_000_000,
+};
+/** These are shorter than in production, so that some runs reach them. */
+const SHORT_STOP: StopLimits = { handoverUs: 1_500_000, resignUs: 0, drainUs: 300_000 };
 
 export const PLANNED_STOP: TimedFault<{ readonly type: "planned_stop" }, PlannedStop> = {
   types: ["planned_stop"],
@@ -37,7 +51,7 @@ export const PLANNED_STOP: TimedFault<{ readonly type: "planned_stop" }, Planned
     const machine = machineCalled(world, event.machine);
     if (machine?.status !== "up") return undefined;
     if (stoppingServers(world).get(machine)?.incarnation === machine.incarnation) return undefined;
-    stop(world, machine, downUs);
+    stopServer(world, machine, downUs, SHORT_STOP);
     return { end: undefined };
   },
   describe: (event, lastsUs) => `the operator stops ${event.machine} ${lasting(lastsUs)}`,
@@ -45,7 +59,13 @@ export const PLANNED_STOP: TimedFault<{ readonly type: "planned_stop" }, Planned
   install: (world) => on(world, FAULTS_ENDED, () => stoppingServers(world).clear()),
 };
 
-function stop(world: World, machine: Machine, downUs: number): void {
+/** Stops a running server as SIGTERM does, and starts it again after `downUs`. */
+export function stopServer(
+  world: World,
+  machine: Machine,
+  downUs: number,
+  limits: StopLimits,
+): void {
   const stopping = { incarnation: machine.incarnation, isListening: true };
   stoppingServers(world).set(machine, stopping);
   const waitFor = (isDone: () => boolean, leftUs: number, then: () => void): void =>
@@ -59,11 +79,16 @@ function stop(world: World, machine: Machine, downUs: number): void {
     if (serviceOf(world).path !== undefined) serverOf(world, machine).drain();
     waitFor(
       () => machine.serving.size === 0,
-      DRAIN_US,
+      limits.drainUs,
       () => restart(world, machine, "process", downUs),
     );
   };
-  if (machine.kind !== "store") return close();
+  if (machine.kind !== "store") {
+    const hasResigned = (): boolean => machine.state?.raft.role !== "leader";
+    if (limits.resignUs === 0 || hasResigned()) return close();
+    order(world, machine, { type: "transfer_leadership" });
+    return waitFor(hasResigned, limits.resignUs, close);
+  }
   giveStore(world, machine, { type: "drain" });
-  waitFor(() => isDrained(machine.state!), HANDOVER_US, close);
+  waitFor(() => isDrained(machine.state!), limits.handoverUs, close);
 }

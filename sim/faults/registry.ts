@@ -2,6 +2,7 @@
 export { CRASH_CLIENT, PAUSE_CLIENT } from "./clients.ts";
 export { CLOCK } from "./clocks.ts";
 export { WRONG_ADDRESS } from "./connections.ts";
+export { OPERATOR_STEP, TAKE_DOWN } from "./deployments.ts";
 export { DISK } from "./disks.ts";
 export { DRAIN_STORE } from "./drains.ts";
 export { FLAP, SWIZZLE } from "./flapping.ts";

@@ -11,6 +11,8 @@ import { injectFault, type FaultEvent } from "./fault-event.ts";
 import { later } from "../cluster/later.ts";
 import { isClient, nodesWithRole } from "../cluster/roles.ts";
 import { isolationOf } from "./partitions.ts";
+import { absences, deploymentOf, namesAt, serversOf, targetsOf } from "../cluster/deployment.ts";
+import { machineCalled } from "../cluster/targets.ts";
 
 export const RULE_TYPES = [
   "crash",
@@ -34,12 +36,17 @@ export const ROLES: readonly string[] = [
 
 export interface FaultRule {
   readonly type: (typeof RULE_TYPES)[number];
-  /** Node names or `ROLES`; each entry selects a different node. */
+  /**
+   * Node names or `ROLES`; each entry selects a different node. In a deployment, an entry may also
+   * name a host or a zone, or be `host` or `zone` for a random one.
+   */
   readonly targets: readonly string[];
   /** Before the first occurrence, and between two if the rule repeats. */
   readonly delay: Span;
   readonly repeats: boolean;
   readonly lasts: Span;
+  /** In a deployment, servers that go down never return, and any other fault outlasts the run. */
+  readonly isForever?: boolean;
   /** The chance that an occurrence injects the fault, in millionths. */
   readonly chance: number;
   /** The factor of `slow-disk`, or the milliseconds of `clock-jump`. */
@@ -66,9 +73,10 @@ function scheduleOccurrence(world: World, rule: FaultRule, name: string, nth: nu
   const log = (text: string): void =>
     narrateNow(world, "fault", `${rule.type} of ${rule.targets.join(", ")} ${text}`);
   const inject = (isRetry: boolean): void => {
-    const nodes = selectNodes(world, rule.targets, random);
+    const { places, targets } = expandPlaces(world, rule.targets, random);
+    const nodes = selectNodes(world, targets, random);
     if (nodes !== undefined) {
-      for (const event of eventsOf(world, rule, nodes)) {
+      for (const event of eventsOf(world, rule, nodes, places)) {
         if (!injectFault(world, decision, event, lastsUs))
           log("has no effect in the node's current state");
       }
@@ -82,6 +90,29 @@ function scheduleOccurrence(world: World, rule: FaultRule, name: string, nth: nu
     if (chance(random, rule.chance)) inject(false);
     if (rule.repeats) scheduleOccurrence(world, rule, name, nth + 1);
   });
+}
+
+/** Replaces the hosts and zones among `targets` by their servers. */
+function expandPlaces(
+  world: World,
+  targets: readonly string[],
+  random: Random,
+): { readonly places: readonly string[]; readonly targets: readonly string[] } {
+  const { deployment } = deploymentOf(world);
+  if (deployment === undefined) return { places: [], targets };
+  const isPlace = (target: string): boolean => /^(host|zone)\b/.test(target);
+  const running = serversOf(deployment).filter(
+    ({ name }) => machineCalled(world, name)?.status === "up",
+  );
+  const places = new Set(targets.filter((one) => isPlace(one) && one.includes(" ")));
+  for (const kind of targets.filter((one) => one === "host" || one === "zone")) {
+    const free = [...new Set(running.flatMap(targetsOf))].filter(
+      (one) => one.startsWith(kind) && !places.has(one),
+    );
+    if (free.length > 0) places.add(pick(random, free));
+  }
+  const servers = [...places].flatMap((place) => namesAt(deployment, place));
+  return { places: [...places], targets: [...targets.filter((one) => !isPlace(one)), ...servers] };
 }
 
 function selectNodes(
@@ -101,11 +132,17 @@ function selectNodes(
 
 function eventsOf(
   world: World,
-  { type, amount = 0 }: FaultRule,
+  { type, amount = 0, isForever = false }: FaultRule,
   nodes: readonly string[],
+  places: readonly string[],
 ): readonly FaultEvent[] {
+  if (nodes.length === 0) return [];
   if (type === "partition") return [isolationOf(nodes, [...world.servers, ...world.clients])];
-  return nodes.map((machine): FaultEvent => {
+  const takesDown =
+    deploymentOf(world).deployment !== undefined && (type === "crash" || type === "power-loss");
+  const machines = nodes.filter((name) => takesDown && !isClient(name));
+  const others = nodes.filter((name) => !machines.includes(name));
+  const events = others.map((machine): FaultEvent => {
     switch (type) {
       case "crash":
       case "power-loss":
@@ -124,4 +161,8 @@ function eventsOf(
         return unreachable(type);
     }
   });
+  if (machines.length === 0) return events;
+  const [place, power] = [places.join(" with "), type === "power-loss"];
+  const present = machines.filter((name) => !absences(world).has(machineCalled(world, name)!));
+  return [{ type: "take_down", place, machines: present, power, forever: isForever }, ...events];
 }

@@ -4,6 +4,9 @@ import type { World } from "./world.ts";
 /** The client that reads all data at the end of a run. */
 export const AUDITOR = "auditor";
 
+/** The client that measures the downtime of a deployment. No fault pauses it. */
+export const PROBER = "prober";
+
 /** The last node number belongs to the auditor. */
 export function nameOf(
   { servers, clients }: Pick<World, "servers" | "clients">,

@@ -5,6 +5,7 @@
  */
 import type { World } from "../kernel/world.ts";
 import { takesPart, leftOutOf } from "../cluster/left-out.ts";
+import { deploymentOf } from "../cluster/deployment.ts";
 
 /** Puts of the probe. */
 export const PROBE_PUTS = 20;
@@ -33,6 +34,8 @@ export const calmPutUs = ({ knobs: { turnDelayUs, turnUs }, timing }: World): nu
  * probe is no violation: the caller repeats it until the deadline for recovery.
  */
 export function slowness(world: World, tookUs: number): string | undefined {
+  // The bound does not allow for the round trips between the zones of a deployment.
+  if (deploymentOf(world).deployment !== undefined) return undefined;
   // A permanently slow disk may limit the leader's speed.
   const slowed = [...leftOutOf(world).keys()].some(
     (machine) => takesPart(world, machine) && hasSlowDisk(machine.disk.model),

@@ -10,6 +10,7 @@ import type { Workload } from "../workloads/spec.ts";
 import type { Part } from "../parts/part.ts";
 import type { Knobs, Timing } from "../kernel/knobs.ts";
 import type { Fault } from "../faults/fault-event.ts";
+import type { Deployment } from "../cluster/deployment.ts";
 
 export interface Scenario {
   /** What it is called on the command line. */
@@ -85,6 +86,8 @@ export interface Scenario {
   readonly encrypted?: boolean;
   /** Faults with a chosen time or target. */
   readonly faultRules?: readonly FaultRule[];
+  /** An operator's own cluster, whose downtime is measured (`deployment/`). */
+  readonly deployment?: Deployment;
   /** Replaces `name` in the random seed, so that a file's path does not change what seeds do. */
   readonly seedName?: string;
   /** Coprocessor plugins of all stores. */

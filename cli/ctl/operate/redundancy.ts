@@ -1,7 +1,7 @@
 /** Applies the engine's check of redundancy to a running cluster, and explains its decision. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { nearestName } from "../../../engine/base/spelling.ts";
-import { gatherEvidence } from "../../../client/core/redundancy.ts";
+import { gatherEvidence, mayPass } from "../../../client/core/redundancy.ts";
 import type { StoreRow } from "../../../engine/placement/admin/dashboard-types.ts";
 import {
   checkRedundancy,
@@ -69,10 +69,6 @@ export async function decide(session: Session, change: Change): Promise<Explaine
   else if (mayPass(decision)) remedies.push("try again later");
   return { ...decision, remedies };
 }
-
-const mayPass = ({ objections }: Decision): boolean =>
-  objections.length > 0 &&
-  objections.every(({ cause }) => cause === "changing" || cause === "lagging");
 
 async function spaceOf(
   session: Session,

@@ -13,15 +13,20 @@ export type KeyReader = (range: Fields) => Promise<Fields>;
 
 const HEX = /^([\da-f]{2})*$/i;
 
-/** The same tuple as both bounds stands for all keys that begin with it. */
-export function keyReader(flags: SessionFlags): KeyReader {
-  let isRaw: boolean | undefined;
-  const stored = async (key: Key): Promise<string> => {
-    isRaw ??= await withSession(flags, async (session) => {
+export const keyReader = (flags: SessionFlags): KeyReader =>
+  keyReaderFor(() =>
+    withSession(flags, async (session) => {
       if (isApiV2(await allStores(session)))
         usage("with keyspaces, give a bound in hex: its stored key begins with the keyspace");
       return (await fetchSettings(session))["key-type"] === "raw";
-    });
+    }),
+  );
+
+/** The same tuple as both bounds stands for all keys that begin with it. */
+export function keyReaderFor(hasRawKeys: () => Promise<boolean>): KeyReader {
+  let isRaw: boolean | undefined;
+  const stored = async (key: Key): Promise<string> => {
+    isRaw ??= await hasRawKeys();
     return hex(isRaw ? key : encodeMemcomparable(key));
   };
   const tupleOf = async (value: unknown, name: string): Promise<Key | undefined> => {

@@ -1,18 +1,16 @@
 /** Resolves a scenario reference: loads the file or finds the built-in, then applies overrides. */
 import { createHash } from "node:crypto";
-import { readFileSync, statSync } from "node:fs";
+import { dirname } from "node:path";
 import { importUserModule } from "../../common/user-module.ts";
-import { problemOf } from "../../../runtime/problem.ts";
 import type { Host } from "../../../sim/frontends/commands.ts";
 import { readDuration } from "../../../sim/frontends/custom/fields.ts";
 import type { Scenario } from "../../../sim/runs/scenario.ts";
 import { supportedOptions } from "../../../sim/runs/supported-options.ts";
 import { isScenarioFile, type Overrides, parseReference } from "./reference.ts";
-import { decodeText } from "../../../runtime/text-file.ts";
+import { parseJson, readBounded } from "./files.ts";
+import { withDeployment } from "../../../sim/runs/deployment/scenario.ts";
 
-const MAX_FILE_BYTES = 16 << 20;
-
-/** The result's name is `reference`. Errors have a one-line message that starts with the source. */
+/** The result's name is `reference`. An error's message starts with the source. */
 export async function loadScenario(
   reference: string,
   builtIn: readonly Scenario[],
@@ -62,33 +60,20 @@ async function loadFile(path: string): Promise<Scenario> {
   // The compiler loads the client library and the runtime, which no built-in scenario needs.
   const { compileScenario } = await import("../../../proptest/scenarios/compile.ts");
   const definition = /\.json$/i.test(path) ? parseJson(bytes) : await importDefault(path);
-  const digest = createHash("sha256").update(bytes).digest("hex").slice(0, 8);
-  return { ...compileScenario(definition), digest };
-}
-
-function readBounded(path: string): Uint8Array {
-  try {
-    const stat = statSync(path);
-    if (stat.isFile() && stat.size <= MAX_FILE_BYTES) return readFileSync(path);
-  } catch (error) {
-    throw new Error(problemOf(error), { cause: error });
-  }
-  throw new Error(`not a regular file of at most ${MAX_FILE_BYTES >> 20} MiB`);
-}
-
-function parseJson(bytes: Uint8Array): unknown {
-  const text = decodeText(bytes);
-  try {
-    return JSON.parse(text);
-  } catch (error) {
-    const message = (error as Error).message.replace(/\s+/g, " ");
-    const position = /at position (\d+)/.exec(message)?.[1];
-    const line =
-      position === undefined
-        ? ""
-        : ` in line ${text.slice(0, Number(position)).split("\n").length}`;
-    throw new Error(`invalid JSON${line}: ${message}`, { cause: error });
-  }
+  const { plan, ...scenario } = compileScenario(definition);
+  const hash = createHash("sha256").update(bytes);
+  const digest = (): string => hash.digest("hex").slice(0, 8);
+  if (plan === undefined) return { ...scenario, digest: digest() };
+  const { loadDeployment } = await import("./deployment.ts");
+  const deployment = await loadDeployment(plan, dirname(path));
+  const { store, placement, rules, steps } = deployment;
+  // The settings and rules of other files are part of the scenario too.
+  hash.update(
+    JSON.stringify([store, placement, rules, steps], (_, value: unknown) =>
+      typeof value === "bigint" ? String(value) : value,
+    ),
+  );
+  return { ...withDeployment(scenario, deployment), digest: digest() };
 }
 
 async function importDefault(path: string): Promise<unknown> {

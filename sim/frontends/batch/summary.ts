@@ -7,6 +7,7 @@ import type { Recording } from "../../base/trace/trace.ts";
 import type { Progress } from "../../runs/safety-phase.ts";
 import type { FeatureUses } from "../../runs/swarm-features.ts";
 import type { WindowCounts } from "../../checkers/search/window-coverage.ts";
+import type { Downtime } from "../../runs/deployment/downtime.ts";
 
 /** The check that fails where a run has ended its process, or has no end. */
 export const LOST = "worker";
@@ -72,6 +73,7 @@ export interface Summary extends RunName, Progress {
   /** The preconditions that did not hold. */
   readonly missed?: readonly string[];
   readonly windows?: WindowCounts;
+  readonly downtime?: Downtime;
   /** The first violated check, and what is wrong in words; empty where all passed. */
   readonly check: string;
   readonly text: string;
@@ -100,6 +102,7 @@ export function summaryOf(job: Job, result: RunResult, wallSeconds: number): Sum
     withheld: [...result.withheld],
     missed: result.missed,
     windows: result.windows,
+    ...(result.downtime && { downtime: result.downtime }),
     ...(job.novelty === true ? { novelty: [...result.novelty] } : {}),
     ...(job.tally === true ? { tally: tallyOf(result) } : {}),
     check: violation?.check ?? "",

@@ -20,6 +20,7 @@ import { featuresText } from "../batch/features.ts";
 import { featureTally } from "../batch/tally.ts";
 import type { Seeds } from "../campaign/plan.ts";
 import { kindOfCheck } from "../../checkers/check-kinds.ts";
+import { batchDowntimeText } from "../batch/downtime.ts";
 
 /** Every scenario on every seed. */
 export interface Batch extends Seeds {
@@ -89,6 +90,7 @@ export async function runBatch(
   if (repeated > 0 && differing === 0) {
     host.write(`${repeatedText(repeated)} the same, event by event\n`);
   }
+  host.write(batchDowntimeText(ordered));
   let status = ordered.every(({ passed }) => passed) && differing === 0 ? 0 : 1;
   if (command.json !== undefined) {
     const problem = host.writeFile(command.json, jsonText(command, ordered, wallSeconds));

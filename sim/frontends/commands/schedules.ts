@@ -58,7 +58,7 @@ export function readSchedule(
     return conflict === undefined ? { ...file, lines } : refuse(conflict[1], conflict[0]);
   }
   return refuse(
-    `there is no scenario "${file.scenario}"; "npm run sim -- list" shows them`,
+    `there is no scenario "${file.scenario}"; "npm run sim -- list --all" shows them`,
     lines.get("scenario"),
   );
 }

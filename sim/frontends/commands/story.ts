@@ -15,6 +15,7 @@ import { formatTable } from "../batch/table.ts";
 import { counted, displayName, operationName } from "../../base/labels.ts";
 import { featuresLine } from "../batch/features.ts";
 import { kindNote } from "../../checkers/check-kinds.ts";
+import { downtimeText, layoutText } from "../batch/downtime.ts";
 
 /** Commands that lead on from a run, by what they do. */
 export type Next = Readonly<Record<string, string>>;
@@ -31,6 +32,7 @@ export function tellStory(scenario: Scenario, result: RunResult, verbose: boolea
       `${counted(knobs.members, "placement member")}, ` +
       `${counted(knobs.replicas, "replica")}; ` +
       `faults of this seed: ${[...new Set(result.faults.map(displayName))].join(", ") || "none"}\n`,
+    scenario.deployment === undefined ? "" : layoutText(scenario.deployment),
     featuresLine(result.features),
     "\n",
     tellEvents(result, verbose),
@@ -41,6 +43,7 @@ export function tellStory(scenario: Scenario, result: RunResult, verbose: boolea
       : "",
     "\n",
     tellChecks(result, verbose),
+    downtimeText(result.downtime, verbose),
   ];
   return phrases.join("");
 }

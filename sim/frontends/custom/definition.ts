@@ -18,7 +18,10 @@ export type FaultTarget =
   | "pd"
   | "server"
   | "client"
-  | `${"store" | "pd" | "client"} ${number}`;
+  | "host"
+  | "zone"
+  | `${"store" | "pd" | "client"} ${number}`
+  | `${"host" | "zone"} ${string}`;
 
 /** A scripted fault starts once, `at` a time. A random fault repeats, `every` so often. */
 export type FaultDefinition = FaultKind & {
@@ -34,11 +37,12 @@ export type FaultDefinition = FaultKind & {
 type FaultKind =
   | {
       readonly type: "crash" | "power-loss" | "pause" | "partition" | "full-disk";
-      readonly for?: DurationRange | undefined;
+      /** `"forever"` needs a deployment, as the targets `host` and `zone` do. */
+      readonly for?: DurationRange | "forever" | undefined;
     }
   | {
       readonly type: "slow-disk";
-      readonly for?: DurationRange | undefined;
+      readonly for?: DurationRange | "forever" | undefined;
       readonly factor?: number | undefined;
     }
   | { readonly type: "clock-jump"; readonly by: Duration };
@@ -76,21 +80,100 @@ export interface CustomWorkload<State> extends ClientPool {
   readonly ambient?: "refuse" | "simulate" | undefined;
 }
 
+type Labels = Readonly<Record<string, string>>;
+
+interface Servers {
+  readonly stores?: number | undefined;
+  /** Members of the placement driver. A cluster has from 1 to 7. */
+  readonly members?: number | undefined;
+}
+
+interface Site extends Servers {
+  /** The number of hosts that the servers share, or else each host by its name. */
+  readonly hosts?:
+    | number
+    | Readonly<Record<string, Servers & { readonly labels?: Labels | undefined }>>
+    | undefined;
+}
+
+/** The path of a file for `rutile ctl rule set`, or the content of such a file. */
+type Rules = string | object;
+
+/**
+ * Any field besides `stores`, `members` and `replicas` makes the scenario a deployment, which has
+ * production's timers and reports its downtime. Paths are relative to the scenario's file.
+ */
+export interface ClusterDefinition extends Site {
+  readonly replicas?: number | undefined;
+  /** By name. A zone has one store and one member by default. */
+  readonly zones?:
+    Readonly<Record<string, Site & { readonly labels?: Labels | undefined }>> | undefined;
+  /** Between any two zones, or for each pair, as in `{ a: { b: "2ms" } }`. */
+  readonly roundTrips?:
+    Duration | Readonly<Record<string, Readonly<Record<string, Duration>>>> | undefined;
+  /** The zone whose round trips the clients have. Default: the first. */
+  readonly clientZone?: string | undefined;
+  /** Default: two for each store. */
+  readonly regions?: number | undefined;
+  /** The TOML files of all stores, and of all members. */
+  readonly config?:
+    { readonly store?: string | undefined; readonly pd?: string | undefined } | undefined;
+  readonly rules?: Rules | undefined;
+}
+
+/** As `--wait` and `--force` of `rutile ctl`. */
+interface Checked {
+  readonly wait?: Duration | undefined;
+  readonly force?: boolean | undefined;
+}
+
+type Place = `store ${number}` | `${"host" | "zone"} ${string}`;
+
+/** What an operator begins `at` a time. `for` is how long a restarted server stays down. */
+export type StepDefinition = { readonly at: Duration } & (
+  | {
+      readonly type: "add-store";
+      readonly zone?: string | undefined;
+      readonly host?: string | undefined;
+      readonly labels?: Labels | undefined;
+    }
+  | (Checked & {
+      readonly type: "remove-store";
+      readonly target: Place;
+      readonly lost?: boolean | undefined;
+    })
+  | (Checked & {
+      readonly type: "restart";
+      readonly target: Place | `pd ${number}`;
+      readonly for?: Duration | undefined;
+    })
+  | (Checked & { readonly type: "rolling-restart"; readonly for?: Duration | undefined })
+  | (Checked & { readonly type: "set-rules"; readonly rules: Rules })
+);
+
 export interface ScenarioDefinition<State = undefined> {
   /** Part of the random seed, so changing it changes what each seed does. Default: `"custom"`. */
   readonly name?: string | undefined;
   readonly summary?: string | undefined;
   /** Defaults: 3 stores, 3 PD members, and 3 replicas or one per store. */
-  readonly cluster?:
+  readonly cluster?: ClusterDefinition | undefined;
+  /** What the operator does. Steps make the scenario a deployment. */
+  readonly steps?: readonly StepDefinition[] | undefined;
+  /** The downtime beyond which a seed fails. Even `{}` makes the scenario a deployment. */
+  readonly bounds?:
     | {
-        readonly stores?: number | undefined;
-        readonly members?: 1 | 3 | undefined;
-        readonly replicas?: number | undefined;
+        readonly writesUnavailable?: Duration | undefined;
+        readonly readsUnavailable?: Duration | undefined;
+        readonly redundancyReduced?: Duration | undefined;
+        readonly lostQuorums?: number | undefined;
       }
     | undefined;
   /** How long clients and faults run. Default: `"20s"`. */
   readonly duration?: Duration | undefined;
-  /** How long the cluster may take to recover afterwards. Default: `"60s"`. */
+  /**
+   * How long the cluster may take to recover afterwards. Default: `"60s"`, or `"10m"` in a
+   * deployment.
+   */
   readonly recovery?: Duration | undefined;
   /**
    * `"drawn"` lets each seed pick a bad network and extreme engine settings. Default: `"usual"`.

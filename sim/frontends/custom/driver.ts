@@ -24,7 +24,7 @@ import { activeRecorder } from "../../runs/timeline/recorder.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
 import { countOutcome } from "../../checkers/history.ts";
 import type { ScenarioFunction } from "./definition.ts";
-import { EVERYBODY } from "../../cluster/left-out.ts";
+import { absentServers } from "../../cluster/deployment.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import { convergenceGoal } from "../../checkers/convergence.ts";
 import type { NotedOperation } from "../../runs/timeline/transactions.ts";
@@ -120,7 +120,7 @@ export class ProgramDriver implements WorkloadDriver {
     const { world, checker } = this.#run;
     // Lets the cluster converge while background work of the clients still writes.
     convergenceGoal(world).regionLogs = new Map();
-    await heal(world, withinMs, EVERYBODY);
+    await heal(world, withinMs, absentServers(world));
     await pollUntil(world, () => this.#active.size === 0, POLL_US, withinMs * 1000);
     for (const { span } of this.#active) {
       const text = `${span.text} has not returned ${withinMs / 1000} s after the cluster recovered`;

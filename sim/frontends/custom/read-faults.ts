@@ -15,12 +15,15 @@ import {
   readString,
 } from "./fields.ts";
 import type { Fault } from "../../faults/fault-event.ts";
+import { serversOf, targetsOf, type Topology } from "../../cluster/deployment.ts";
 
 /** What a fault may refer to. */
 export interface FaultScope {
   readonly nodes: Readonly<Record<string, number>>;
   readonly durationMs: number;
   readonly hasCustomClients: boolean;
+  /** Undefined unless the scenario is a deployment. */
+  readonly topology?: Topology | undefined;
 }
 
 const MAX_FAULTS = 1000;
@@ -70,6 +73,9 @@ function readRule(path: string, value: unknown, scope: FaultScope): FaultRule {
       at ?? every,
     );
   }
+  const isForever = lasts === "forever";
+  if (isForever && scope.topology === undefined) throw needsDeployment(`${path}.for: "forever"`);
+  if (isForever && repeats) throw new TypeError(`${path} lasts forever, so it needs "at"`);
   const targets: readonly unknown[] = Array.isArray(target) ? target : [target];
   if (targets.length === 0) invalid(`${path}.target`, "at least one node", target);
   return {
@@ -77,7 +83,8 @@ function readRule(path: string, value: unknown, scope: FaultScope): FaultRule {
     targets: targets.map((one) => readTarget(`${path}.target`, one, type, scope)),
     delay,
     repeats,
-    lasts: readRange(`${path}.for`, lasts),
+    lasts: isForever ? [MAX_DURATION_MS, MAX_DURATION_MS] : readRange(`${path}.for`, lasts),
+    ...(isForever && { isForever }),
     chance: readProbability(`${path}.probability`, probability),
     amount:
       type === "clock-jump"
@@ -86,6 +93,9 @@ function readRule(path: string, value: unknown, scope: FaultScope): FaultRule {
   };
 }
 
+const needsDeployment = (what: string): TypeError =>
+  new TypeError(`${what} needs a deployment; add cluster.zones or cluster.hosts`);
+
 function readTarget(
   path: string,
   value: unknown,
@@ -93,6 +103,14 @@ function readTarget(
   scope: FaultScope,
 ): string {
   const target = readString(path, value);
+  if (/^(host|zone)\b/.test(target)) {
+    if (scope.topology === undefined) throw needsDeployment(`${path}: ${JSON.stringify(target)}`);
+    const places = [
+      ...new Set(serversOf(scope.topology).flatMap((one) => targetsOf(one).slice(1))),
+    ];
+    const kinds = new Set(places.map((place) => place.split(" ")[0]!));
+    return readChoice(path, target, [...kinds, ...places].sort());
+  }
   const [, kind = target, number] = /^(store|pd|client) ?([1-9]\d*)$/.exec(target) ?? [];
   if (!ROLES.includes(kind))
     invalid(path, `a node such as "store 2", or one of ${ROLES.join(", ")}`, value);

@@ -15,6 +15,7 @@ import { isOver, runUntil } from "../../kernel/loop.ts";
 import { beginCall } from "../../kernel/transport.ts";
 import type { Call, Machine, Outcome, PlacementMachine, World } from "../../kernel/world.ts";
 import { electionUs } from "./elections.ts";
+import type { RuleSet } from "../../../engine/placement/policy/rules.ts";
 
 const POLL_US = 50_000;
 
@@ -24,10 +25,16 @@ export const newestLeader = ({ members }: World): PlacementMachine | undefined =
     .filter(({ status, state }) => status === "up" && state?.leadership?.ready === true)
     .sort((a, b) => b.state!.raft.term - a.state!.raft.term)[0];
 
+/** The rules in force, unless the replication settings do not fit the stored rules. */
+export function rulesOf(state: PlacementState): RuleSet | undefined {
+  const rules = rulesInForce(state.catalog.policy.rules, settingsOf(state));
+  return typeof rules === "string" ? undefined : rules;
+}
+
 export function layoutOf(state: PlacementState): Layout | undefined {
-  const { stores, peers, policy } = state.catalog;
-  const rules = rulesInForce(policy.rules, settingsOf(state));
-  if (typeof rules === "string") return undefined;
+  const { stores, peers } = state.catalog;
+  const rules = rulesOf(state);
+  if (rules === undefined) return undefined;
   const regions = scan(state.leadership!.registry, EMPTY_KEY, EMPTY_KEY, Infinity);
   return {
     stores,
@@ -45,7 +52,7 @@ export function layoutOf(state: PlacementState): Layout | undefined {
 /** From a server, or else from the operator's machine. */
 function call(
   world: World,
-  from: Machine | undefined,
+  from: Pick<Machine, "node"> | undefined,
   to: Machine,
   request: Call["request"],
 ): Promise<Outcome> {
@@ -61,7 +68,7 @@ function call(
 
 export async function ask(
   world: World,
-  from: Machine | undefined,
+  from: Pick<Machine, "node"> | undefined,
   to: Machine,
   request: Call["request"],
 ): Promise<TikvReply | PlacementReply | undefined> {
@@ -69,7 +76,12 @@ export async function ask(
   return outcome.type === "reply" ? outcome.reply : undefined;
 }
 
-export function probesOf(world: World, leader: PlacementMachine): Probes {
+/** `node` is the operator's machine. */
+export function probesOf(
+  world: World,
+  leader: PlacementMachine,
+  node: number = world.clients[0]!.node,
+): Probes {
   const { catalog } = leader.state!;
   const known = membersOf(leader.state!);
   const storeOf = (id: number | undefined) => world.stores.find((store) => store.id === id);
@@ -91,11 +103,12 @@ export function probesOf(world: World, leader: PlacementMachine): Probes {
     async read(to, request, via) {
       const store = storeOf(to);
       const reply =
-        store && (await ask(world, storeOf(via), store, { method: "RawBatchGet", request }));
+        store &&
+        (await ask(world, storeOf(via) ?? { node }, store, { method: "RawBatchGet", request }));
       return reply?.method === "RawBatchGet" ? reply.response : "no answer";
     },
     async members(names) {
-      const goal = leader.state!.raft.log.last + 1;
+      const goal = (leader.state?.raft.log.last ?? Infinity) + 1;
       await new Promise<void>((resolve) => {
         const run = (): void => {
           world.needsDrain = true;

@@ -150,7 +150,7 @@ test("a member holds its port and directory against others, and stops when it is
 test("commands that the simulator prints begin as the one that has started it", async () => {
   const printed = async (env: Readonly<Record<string, string>>): Promise<string> =>
     (await runIn(env, "sim", "debug", "nothing", "--seed", "1")).err;
-  assert.match(await printed({}), '"npm run sim -- list" shows them');
+  assert.match(await printed({}), '"npm run sim -- list --all" shows them');
   const RUTILE_COMMAND = "npm run planted -- sim C01";
   assert.match(await printed({ RUTILE_COMMAND }), '"npm run planted -- sim C01 list" shows them');
 });

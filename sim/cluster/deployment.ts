@@ -1,0 +1,95 @@
+/** An operator's own cluster: where its servers stand, their settings, and the planned steps. */
+import type { PlacementConfig } from "../../engine/placement/config.ts";
+import type { Bundle } from "../../engine/placement/policy/rules.ts";
+import type { StoreSettings } from "../../engine/store/defaults.ts";
+import type { StoreConfig } from "../../engine/store/types.ts";
+import { type PerRun, perRun } from "../kernel/run-state.ts";
+import type { Machine, World } from "../kernel/world.ts";
+import { goneServers, type LeftOut } from "./left-out.ts";
+
+export interface Server {
+  /** As in `store 2` or `pd 1`. */
+  readonly name: string;
+  readonly host: string;
+  /** Undefined in a cluster without zones. */
+  readonly zone: string | undefined;
+  readonly labels: StoreConfig["labels"];
+  /** Set for a store that starts only when a step adds it. */
+  readonly isSpare?: true;
+}
+
+export interface Topology {
+  readonly stores: readonly Server[];
+  readonly members: readonly Server[];
+  /** The round trip between two different zones, by `zonePair`. */
+  readonly roundTripsMs: ReadonlyMap<string, number>;
+  readonly clientZone: string | undefined;
+  /** The number of regions at the start. */
+  readonly regions: number;
+}
+
+/** `Rules` is what the scenario says at first, and rule groups once its files are read. */
+export type Step<Rules = readonly Bundle[]> = {
+  /** What the step does, as in `remove store 4`. */
+  readonly text: string;
+  readonly atMs: number;
+  /** As `--wait` and `--force` of `rutile ctl`. */
+  readonly waitMs: number;
+  readonly isForced: boolean;
+} & (
+  | { readonly type: "add-store"; readonly target: string }
+  | { readonly type: "remove-store"; readonly target: string; readonly isLost: boolean }
+  | { readonly type: "restart"; readonly target: string; readonly downMs: number }
+  | { readonly type: "rolling-restart"; readonly downMs: number }
+  | { readonly type: "set-rules"; readonly rules: Rules }
+);
+
+export const TIME_BOUNDS = ["writesUnavailable", "readsUnavailable", "redundancyReduced"] as const;
+export type TimeBound = (typeof TIME_BOUNDS)[number];
+
+/** Times are in milliseconds. */
+export type Bounds = Readonly<Partial<Record<TimeBound | "lostQuorums", number>>>;
+
+export interface Deployment extends Topology {
+  readonly store: StoreSettings;
+  readonly placement: Omit<PlacementConfig, "members" | "id" | "seed" | "clusterIdSeed">;
+  readonly rules: readonly Bundle[];
+  readonly steps: readonly Step[];
+  readonly bounds: Bounds;
+  /** The settings that are not simulated, and other warnings. */
+  readonly warnings: readonly string[];
+}
+
+export const deploymentOf: PerRun<{ deployment?: Deployment }> = perRun(() => ({}));
+
+export const zonePair = (a: string, b: string): string => [a, b].sort().join(" and ");
+
+export const serversOf = ({ stores, members }: Topology): readonly Server[] => [
+  ...stores,
+  ...members,
+];
+
+/** The targets that include a server: the server itself, its host and its zone. */
+export const targetsOf = ({ name, host, zone }: Server): readonly string[] => [
+  name,
+  `host ${host}`,
+  ...(zone === undefined ? [] : [`zone ${zone}`]),
+];
+
+/** The names of the servers of a target such as `zone b`, `host b-1` or `store 2`. */
+export const namesAt = (topology: Topology, target: string): readonly string[] =>
+  serversOf(topology).flatMap((one) => (targetsOf(one).includes(target) ? one.name : []));
+
+/** Why each server is out of the cluster: it is lost for good, removed, or not yet added. */
+export const absences: PerRun<Map<Machine, "lost" | "removed" | "spare">> = perRun(() => new Map());
+
+/** No restart starts the server from now on. Its process must have ended. */
+export function retire(world: World, machine: Machine, why: "lost" | "removed" | "spare"): void {
+  machine.status = "broken";
+  absences(world).set(machine, why);
+  goneServers(world).add(machine);
+}
+
+/** The servers without which the cluster must recover. */
+export const absentServers = (world: World): LeftOut =>
+  new Map([...absences(world).keys()].map((machine) => [machine, "down"]));

@@ -1,0 +1,66 @@
+/**
+ * What a run of a deployment has measured, as plain data. Times count from the end of the setup.
+ */
+import type { TimeBound } from "../../cluster/deployment.ts";
+
+export interface Period {
+  readonly fromMs: number;
+  readonly lastsMs: number;
+  /** Set if the period had not ended when the measurement did, so it lasts at least `lastsMs`. */
+  readonly isOpen?: true;
+  /** Set if the period cannot end without a recovery by the operator. */
+  readonly isForGood?: true;
+  /** What was affected, as in `region 7`. */
+  readonly subject: string;
+  /** The faults and steps that were in effect. */
+  readonly cause: string;
+}
+
+export interface StepOutcome {
+  readonly text: string;
+  readonly fromMs: number;
+  /** Undefined while the step is unfinished. */
+  readonly lastsMs: number | undefined;
+  readonly state: "done" | "refused" | "unfinished";
+  /** Why the step is refused or unfinished, or else the warnings of its check. */
+  readonly detail: string;
+}
+
+/**
+ * `writesUnavailable` and `readsUnavailable` are the longest waits of a probe. `redundancyReduced`
+ * is the sum of all periods in which a region lacked a voter, and has the cause of the first.
+ */
+export interface Downtime extends Readonly<Record<TimeBound, Period | undefined>> {
+  /** When the setup ended, in the time of the run's log. */
+  readonly startMs: number;
+  /** As `redundancyReduced`, for the members of the placement driver. */
+  readonly placementReduced: Period | undefined;
+  /** The groups that one event has left without a quorum are one entry. */
+  readonly lostQuorums: readonly Period[];
+  readonly steps: readonly StepOutcome[];
+}
+
+export const FIGURE_NAMES: Readonly<Record<TimeBound | "placementReduced", string>> = {
+  writesUnavailable: "writes unavailable",
+  readsUnavailable: "reads unavailable",
+  redundancyReduced: "redundancy reduced",
+  placementReduced: "PD's redundancy reduced",
+};
+
+export const lengthMs = (period: Period | undefined): number =>
+  period?.isForGood ? Infinity : (period?.lastsMs ?? 0);
+
+/** `0.04s`, `2.9s`, `30m12s`. */
+export function timeText(ms: number): string {
+  if (ms < 120_000) return `${Number((ms / 1000).toFixed(ms < 1000 ? 2 : 1))}s`;
+  const seconds = Math.round(ms / 1000);
+  return `${Math.floor(seconds / 60)}m${seconds % 60 === 0 ? "" : `${seconds % 60}s`}`;
+}
+
+export const lengthText = (period: Period | undefined): string =>
+  period?.isForGood
+    ? "for good"
+    : `${period?.isOpen ? "at least " : ""}${timeText(period?.lastsMs ?? 0)}`;
+
+export const periodText = ({ fromMs, subject, cause }: Period): string =>
+  `from ${timeText(fromMs)}, ${subject}; cause: ${cause}`;

@@ -1,0 +1,77 @@
+/**
+ * The phases of a deployment's run: the setup, the measured time with its faults and steps, and the
+ * recovery, after which the data is checked.
+ */
+import { narrateNow } from "../../base/trace/trace.ts";
+import { checkHistories } from "../../checkers/history.ts";
+import { absentServers, type Deployment } from "../../cluster/deployment.ts";
+import { EVERYBODY, setLeftOut } from "../../cluster/left-out.ts";
+import { RUN_CONVERGED } from "../../cluster/phases.ts";
+import { startFaults } from "../../faults/nemesis.ts";
+import { isOver, pollUntil } from "../../kernel/loop.ts";
+import { emit } from "../../kernel/run-state.ts";
+import type { World } from "../../kernel/world.ts";
+import { recover } from "../../liveness/phase.ts";
+import { type Progress, runSafetyPhase } from "../safety-phase.ts";
+import type { Scenario, WorkloadDriver } from "../scenario.ts";
+import type { Workloads } from "../workload-clients.ts";
+import type { Downtime } from "./downtime.ts";
+import { Meter } from "./meter.ts";
+import { setUp } from "./setup.ts";
+import { startSteps } from "./steps.ts";
+
+export interface Rehearsal {
+  readonly faults: readonly string[];
+  readonly progress: Progress;
+  readonly undecided: number;
+  /** Undefined if the run has failed in its setup. */
+  readonly downtime?: Downtime;
+}
+
+const POLL_US = 100_000;
+
+/** The servers must have been started. The run is broken off at `untilUs`. */
+export async function rehearse(
+  world: World,
+  scenario: Scenario & { readonly deployment: Deployment },
+  workloads: Workloads,
+  driver: WorkloadDriver | undefined,
+  untilUs: number | undefined,
+): Promise<Rehearsal> {
+  const { deployment, livenessMs } = scenario;
+  const rules = await setUp(world, deployment);
+  if (rules !== undefined && driver !== undefined) {
+    setLeftOut(world, absentServers(world));
+    await driver.start(world);
+    setLeftOut(world, EVERYBODY);
+  }
+  if (rules === undefined || isOver(world))
+    return {
+      faults: [],
+      progress: { succeeded: 0, extended: false, stalled: false },
+      undecided: 0,
+    };
+  if (driver === undefined) for (const client of world.clients) client.start();
+  const meter = new Meter(world, deployment.bounds, rules);
+  const steps = startSteps(world, deployment, meter);
+  const faults = startFaults(world, scenario).filter((type) => type !== "operator_step");
+  const progress = await runSafetyPhase(world, scenario, untilUs);
+  if (!isOver(world)) meter.look();
+  if (meter.isLostForGood) {
+    narrateNow(world, "phase", "a quorum is lost for good, so the data cannot be read and checked");
+  } else if (!isOver(world)) {
+    if (driver !== undefined) await driver.finish(livenessMs);
+    else await recover(world, workloads.audit, livenessMs, absentServers(world), undefined);
+    // An outage that the end of the faults has cut short lasts until its probe succeeds.
+    await pollUntil(world, () => !meter.isWaiting, POLL_US, livenessMs * 1000);
+    if (driver === undefined) {
+      await workloads.finish("afterRecovery");
+      await workloads.finish("afterBalance");
+      if (!isOver(world)) emit(world, RUN_CONVERGED);
+      await workloads.finish("afterChecks");
+    }
+  }
+  if (!isOver(world)) meter.judge(true);
+  const undecided = isOver(world) || driver !== undefined ? 0 : checkHistories(world).undecided;
+  return { faults, progress, undecided, downtime: { ...meter.figures, steps } };
+}

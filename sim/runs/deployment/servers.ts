@@ -1,0 +1,56 @@
+/** Gives the servers and the network of a run the shape of a deployment. */
+import type { PlacementConfig } from "../../../engine/placement/config.ts";
+import type { StoreConfig } from "../../../engine/store/types.ts";
+import { clientState } from "../../cluster/client-state.ts";
+import {
+  type Deployment,
+  deploymentOf,
+  retire,
+  serversOf,
+  zonePair,
+} from "../../cluster/deployment.ts";
+import type { World } from "../../kernel/world.ts";
+
+/** A store writes its reserve to the disk, which the simulator holds in memory. */
+const RESERVE_BYTES = 20_000;
+const CAPACITY_BYTES = 2 ** 40;
+/** Longer than any timeout of a call, so that only the client library decides when to give up. */
+const SILENCE_MS = 60_000;
+
+/** Call it before any server has started. */
+export function deploy(world: World, deployment: Deployment): void {
+  deploymentOf(world).deployment = deployment;
+  clientState(world).silenceMs = SILENCE_MS;
+  for (const [i, machine] of world.stores.entries()) {
+    machine.config = storeConfig(deployment, i, machine.config);
+    machine.skipsTicks = true;
+    if (deployment.stores[i]!.isSpare) retire(world, machine, "spare");
+  }
+  for (const machine of world.members) machine.config = memberConfig(deployment, machine.config);
+  const { size, distances } = world.network;
+  const servers = serversOf(deployment);
+  const zoneOf = (node: number): string => servers[node]?.zone ?? deployment.clientZone ?? "";
+  for (let link = 0; link < size * size; link++) {
+    const pair = zonePair(zoneOf(Math.floor(link / size)), zoneOf(link % size));
+    distances[link] = 500 * (deployment.roundTripsMs.get(pair) ?? 0);
+  }
+}
+
+const storeConfig = (
+  { store, stores }: Deployment,
+  i: number,
+  { address, statusAddress, seed }: StoreConfig,
+): StoreConfig => ({
+  ...store,
+  throttle: { ...store.throttle, reserveBytes: RESERVE_BYTES },
+  address,
+  statusAddress,
+  labels: stores[i]!.labels,
+  capacityBytes: CAPACITY_BYTES,
+  seed,
+});
+
+const memberConfig = (
+  { placement }: Deployment,
+  { members, id, seed, clusterIdSeed }: PlacementConfig,
+): PlacementConfig => ({ ...placement, members, id, seed, clusterIdSeed });
