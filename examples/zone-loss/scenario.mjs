@@ -8,9 +8,9 @@ export default defineScenario({
     roundTrips: { a: { b: "2ms", c: "20ms" }, b: { c: "20ms" } },
     config: { store: "store.toml", pd: "pd.toml" },
   },
-  duration: "35m",
+  duration: "1h",
   steps: [{ type: "remove-store", target: "store 2", at: "10s" }],
   // Each seed picks another moment of the removal.
-  faults: [{ type: "power-loss", target: "zone b", at: ["11s", "25s"], for: "forever" }],
+  faults: [{ type: "power-loss", target: "zone b", at: ["10s", "15s"], for: "forever" }],
   bounds: { writesUnavailable: "10s", lostQuorums: 0 },
 });

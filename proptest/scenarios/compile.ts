@@ -46,9 +46,6 @@ const FIELDS = [
   "bounds",
 ];
 
-/** A long deployment has at most about so many operations of each client, to keep its run fast. */
-const DEPLOYED_OPERATIONS = 100;
-
 /** A result with a `plan` can run only once the host has read the plan's files. */
 export function compileScenario(
   definition: unknown,
@@ -79,8 +76,7 @@ export function compileScenario(
     shape["replicas"] === undefined
       ? 3
       : readInteger("cluster.replicas", shape["replicas"], 1, stores);
-  const usualMs = Math.max(200, plan ? Math.round(durationMs / DEPLOYED_OPERATIONS) : 0);
-  const { clients, ...load } = readWorkload(fields, usualMs);
+  const { clients, ...load } = readWorkload(fields);
   const nodes = { store: stores, pd: members, client: clients };
   return {
     name: readString("name", name),
@@ -106,7 +102,6 @@ export function compileScenario(
 
 function readWorkload(
   definition: Fields,
-  usualIntervalMs: number,
 ): Pick<Scenario, "workload" | "driver"> & { readonly clients: number } {
   const { workload: given = "registers" } = definition;
   const value = typeof given === "string" ? { type: given } : readObject("workload", given);
@@ -114,10 +109,7 @@ function readWorkload(
   const own = isBuiltIn ? [] : ["setup", "operations", "ambient"];
   const workload = readObject("workload", value, ["type", "clients", "interval", ...own]);
   const clients = readInteger("workload.clients", workload["clients"] ?? 3, 1, MAX_CLIENTS);
-  const intervalMs = readDuration(
-    "workload.interval",
-    workload["interval"] ?? `${usualIntervalMs}ms`,
-  );
+  const intervalMs = readDuration("workload.interval", workload["interval"] ?? "200ms");
   if (isBuiltIn) {
     const extra = ["state", "invariants"].find((field) => definition[field] !== undefined);
     if (extra !== undefined)

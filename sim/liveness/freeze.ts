@@ -23,6 +23,7 @@ import { linksOf, type LeftOut, type PermanentFault, setLeftOut } from "../clust
 import { clientState } from "../cluster/client-state.ts";
 import { emit } from "../kernel/run-state.ts";
 import { FAULTS_ENDED } from "../cluster/phases.ts";
+import { absences } from "../cluster/deployment.ts";
 
 /** How much slower a disk is that is chosen to stay slow. */
 const SLOWDOWN = 50;
@@ -84,6 +85,8 @@ function leave(world: World, machine: Machine, permanentFault: PermanentFault): 
   else if (permanentFault === "down" && isAlive(machine)) crash(world, machine, "process");
   // Cancels a pending restart.
   if (machine.status === "down") machine.incarnation += 1;
+  // The log of a deployment has said why a server is gone.
+  if (absences(world).has(machine)) return;
   narrateNow(world, "phase", `${machine.name} is not healed: ${stateOf(world, machine)}`);
 }
 

@@ -73,6 +73,8 @@ export class Ctl {
     if (isForced) return [];
     const world = this.#world;
     const deadlineUs = world.timeUs + waitMs * 1000;
+    // Quiet time is skipped only up to a planned action.
+    later(world, waitMs * 1000, "limit of a wait", () => undefined);
     for (; ; await this.sleep(RETRY_MS)) {
       const { leader } = this;
       const layout = leader && layoutOf(leader.state!);

@@ -56,13 +56,14 @@ export class Meter {
   readonly #quorums: Impairment[] = [];
   #rules: RuleSet;
   #lookedUs: number;
+  #disturbedUs: number;
 
   /** `rules` are those in force now. */
   constructor(world: World, bounds: Bounds, rules: RuleSet) {
     this.#world = world;
     this.#bounds = bounds;
     this.#rules = rules;
-    this.startUs = this.#lookedUs = world.timeUs;
+    this.startUs = this.#lookedUs = this.#disturbedUs = world.timeUs;
     this.#prober = new Prober(world, (wait) => this.#noteWait(wait));
     this.#watch(new Pacer(world, () => this.look()));
   }
@@ -75,6 +76,11 @@ export class Meter {
   /** Whether a group lacks a quorum that no end of a fault can give back. */
   get isLostForGood(): boolean {
     return this.#quorums.some(({ groups }) => groups.some((one) => one.isLostForGood));
+  }
+
+  /** When the cluster was last disturbed, or a probe began that still waits. */
+  get activeUs(): number {
+    return Math.max(this.#disturbedUs, ...[...this.#prober.waiting].map(({ fromUs }) => fromUs));
   }
 
   get isWaiting(): boolean {
@@ -151,6 +157,7 @@ export class Meter {
   #watch(pacer: Pacer): void {
     const world = this.#world;
     const disturb = (group?: number): void => {
+      this.#disturbedUs = world.timeUs;
       pacer.disturb();
       this.#prober.disturb(group);
     };
@@ -176,10 +183,10 @@ export class Meter {
       if (before === undefined) return;
       if (before.region !== region) pacer.disturb();
       if (leads !== (before.raft.role === "leader") || (leads && before.region !== region))
-        this.#prober.disturb(region.id);
+        disturb(region.id);
     });
     on(world, PLACEMENT_STEPPED, (_, { before, after }) => {
-      if (before.raft.role !== after.raft.role) this.#prober.disturb(0);
+      if (before.raft.role !== after.raft.role) disturb(0);
       if (after.raft.role !== "leader" || before.catalog.policy === after.catalog.policy) return;
       this.#rules = rulesOf(after) ?? this.#rules;
       pacer.disturb();

@@ -19,6 +19,7 @@ import type { Downtime } from "./downtime.ts";
 import { Meter } from "./meter.ts";
 import { setUp } from "./setup.ts";
 import { startSteps } from "./steps.ts";
+import { skipQuietTime, watchScheduling } from "./quiet-time.ts";
 
 export interface Rehearsal {
   readonly faults: readonly string[];
@@ -39,7 +40,8 @@ export async function rehearse(
   untilUs: number | undefined,
 ): Promise<Rehearsal> {
   const { deployment, livenessMs } = scenario;
-  const rules = await setUp(world, deployment);
+  const scheduledUs = watchScheduling(world);
+  const rules = await setUp(world, deployment, scheduledUs);
   if (rules !== undefined && driver !== undefined) {
     setLeftOut(world, absentServers(world));
     await driver.start(world);
@@ -55,6 +57,12 @@ export async function rehearse(
   const meter = new Meter(world, deployment.bounds, rules);
   const steps = startSteps(world, deployment, meter);
   const faults = startFaults(world, scenario).filter((type) => type !== "operator_step");
+  // A user's own operations may depend on the time, so their run has all of it.
+  if (driver === undefined) {
+    const { safetyUs = Infinity } = world.decisions.schedule;
+    const endUs = Math.min(world.timeUs + scenario.safetyMs * 1000, safetyUs, untilUs ?? Infinity);
+    skipQuietTime(world, deployment, () => Math.max(meter.activeUs, scheduledUs()), endUs);
+  }
   const progress = await runSafetyPhase(world, scenario, untilUs);
   if (!isOver(world)) meter.look();
   if (meter.isLostForGood) {

@@ -12,9 +12,7 @@ import { narrateNow } from "../../base/trace/trace.ts";
 import { violated } from "../../checkers/verdict.ts";
 import { readClock } from "../../clock/clock.ts";
 import { absences, type Deployment } from "../../cluster/deployment.ts";
-import { PLACEMENT_STEPPED } from "../../kernel/events.ts";
 import { isOver, pollUntil, runUntil } from "../../kernel/loop.ts";
-import { on } from "../../kernel/run-state.ts";
 import type { PlacementMachine, World } from "../../kernel/world.ts";
 import { electionUs } from "../recovery-time/elections.ts";
 import { newestLeader, rulesOf, settled } from "../recovery-time/operator-probes.ts";
@@ -24,8 +22,6 @@ import { currentRegions } from "./groups.ts";
 const POLL_US = 100_000;
 /** The limit of each stage of the setup. */
 const STAGE_US = 600_000_000;
-/** The placement driver is at rest when it has run no operator for two heartbeats of a store. */
-const REST_HEARTBEATS = 2;
 /**
  * The setup ends at a multiple of this time. The times in a schedule are absolute, so the end must
  * seldom move when shrinking changes the delays of messages.
@@ -34,8 +30,15 @@ const GRAIN_US = 10_000_000;
 /** The printable ASCII characters, over which the borders of the regions are spread. */
 const [FIRST_CHARACTER, CHARACTERS] = [0x21, 94];
 
-/** Resolves to the rules in force, or to undefined if the run has failed. */
-export async function setUp(world: World, deployment: Deployment): Promise<RuleSet | undefined> {
+/**
+ * Resolves to the rules in force, or to undefined if the run has failed. `scheduledUs` returns when
+ * PD last ran an operator. PD is at rest once every store has reported since then.
+ */
+export async function setUp(
+  world: World,
+  deployment: Deployment,
+  scheduledUs: () => number,
+): Promise<RuleSet | undefined> {
   const ctl = new Ctl(world, world.network.size - 1);
   const stage = async (goal: string, isDone: () => boolean): Promise<void> => {
     await pollUntil(world, isDone, POLL_US, STAGE_US);
@@ -49,15 +52,11 @@ export async function setUp(world: World, deployment: Deployment): Promise<RuleS
     });
     await settled(world, sending);
   };
-  let activeUs = 0;
-  const unsubscribe = on(world, PLACEMENT_STEPPED, (_, { after }) => {
-    const counts = after.leadership?.scheduling.runningCounts;
-    if (counts && Object.values(counts).some((count) => count > 0)) activeUs = world.timeUs;
-  });
   const rest = async (): Promise<void> => {
-    activeUs = world.timeUs;
-    const restUs = REST_HEARTBEATS * deployment.store.storeHeartbeatMs * 1000 + electionUs(world);
-    await pollUntil(world, () => world.timeUs - activeUs >= restUs, POLL_US, STAGE_US);
+    const fromUs = world.timeUs;
+    const restUs = deployment.store.storeHeartbeatMs * 1000 + electionUs(world);
+    const isAtRest = (): boolean => world.timeUs - Math.max(fromUs, scheduledUs()) >= restUs;
+    await pollUntil(world, isAtRest, POLL_US, STAGE_US);
   };
   const stores = world.stores.filter((store) => !absences(world).has(store));
   await stage(
@@ -79,7 +78,6 @@ export async function setUp(world: World, deployment: Deployment): Promise<RuleS
     ctl.post({ type: "scatter_regions", regions: { start: EMPTY_KEY, end: EMPTY_KEY }, group: "" });
     await rest();
   }
-  unsubscribe();
   if (!isOver(world)) await runUntil(world, Math.ceil(world.timeUs / GRAIN_US) * GRAIN_US);
   await stage("PD has a leader", () => ctl.leader !== undefined);
   if (isOver(world)) return undefined;
