@@ -54,6 +54,7 @@ import { REQUEST_SENT } from "./kernel/events.ts";
 import { drawRequestPath } from "./cluster/service/request-path.ts";
 import { withDrawnVariant } from "./runs/variants.ts";
 import { deploy } from "./runs/deployment/servers.ts";
+import { TIMED_CHECKS } from "./runs/deployment/scenario.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
@@ -128,6 +129,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
   const profile = drawProfile(decisions, scenario);
   const probers = deployment === undefined ? 0 : 1;
   const nodes = knobs.stores + knobs.members + clientCount(scenario) + options.guests + probers;
+  const ignored = [...(options.ignoredChecks ?? []), ...(deployment ? TIMED_CHECKS : [])];
   const stores: StoreMachine[] = [];
   const members: PlacementMachine[] = [];
   const clients: Client[] = [];
@@ -152,7 +154,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
     members,
     clients,
     authorize: undefined,
-    checks: { violation: undefined, ignored: new Set(options.ignoredChecks), counts: new Map() },
+    checks: { violation: undefined, ignored: new Set(ignored), counts: new Map() },
     moduleStates: new Map(),
     nextCall: 1,
     phase: "safety",

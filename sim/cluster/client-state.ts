@@ -23,6 +23,8 @@ interface ClientState {
   splitKeys: SplitKeys | undefined;
   /** If set, a call without a response is given up this early during the faults. */
   silenceMs: number | undefined;
+  /** The quiet time that a deployment has skipped, for which the clients' clocks stood still. */
+  skippedUs: number;
   /** How many loads were started (`workloads/load.ts`). */
   loads: number;
   /** By client, ends its current process or tool. The next operation starts a new one. */
@@ -36,6 +38,7 @@ export const clientState: PerRun<ClientState> = perRun(() => ({
   isTransactional: false,
   splitKeys: undefined,
   silenceMs: undefined,
+  skippedUs: 0,
   loads: 0,
   kills: new Map(),
 }));

@@ -141,6 +141,7 @@ export function asyncClient(
     return isAborted(signal) ? CANCELLED : answerOf<Reply>(outcome);
   };
 
+  const shared = clientState(world);
   const identity = watchIdentity(world, name);
   const ports: Ports = {
     transport: {
@@ -172,7 +173,7 @@ export function asyncClient(
     clock: {
       nowMs: () =>
         client.guest === undefined
-          ? world.timeUs / 1000
+          ? (world.timeUs - shared.skippedUs) / 1000
           : readClock(client.guest.clock, world.timeUs).monotonicMs,
       sleep,
     },

@@ -135,9 +135,11 @@ export class ProgramDriver implements WorkloadDriver {
   }
 
   async drain(): Promise<void> {
-    const world = this.#world;
+    const world = this.#run?.world;
     const guard = this.#guard;
-    await guard.drain(() => world.queue.nextSequence);
+    await guard.drain(() => world?.queue.nextSequence ?? 0);
+    // A deployment is set up before the driver starts.
+    if (world === undefined) return;
     if (guard.caught !== undefined) violated(world, "workload", guard.caught.message, {});
     if (world.needsDrain || this.#active.size === 0) return;
     const nodes = [...this.#active].map(({ process }) => process.name);

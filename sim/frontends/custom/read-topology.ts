@@ -141,10 +141,9 @@ function readHosts(
     if (typeof given !== "number") invalid(`${path}.hosts`, "a number, or hosts by name", hosts);
     const length = readInteger(`${path}.hosts`, given, 1, most);
     const added = Array.from({ length }, () => addHost(path, layout, zone, undefined));
-    // Members take the hosts that no store needs, and otherwise share those of the first stores.
-    const spare = Math.max(0, Math.min(length - counts.stores, counts.members));
     place({ ...counts, members: 0 }, added);
-    place({ ...counts, stores: 0 }, [...added.slice(length - spare), ...added]);
+    // If some hosts have no store, the members take the last hosts, and otherwise the first.
+    place({ ...counts, stores: 0 }, length > counts.stores ? added.slice(-counts.members) : added);
     return;
   }
   const count = ["stores", "members"].find((name) => fields[name] !== undefined);

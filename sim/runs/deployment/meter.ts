@@ -259,7 +259,7 @@ const affects = ({ kind }: Wait, what: "write" | "read"): boolean =>
 
 /** As in `PD and regions 4, 9 with 1 of 3 voters (store 1 is down, store 2 is down)`. */
 function groupsText(groups: readonly GroupHealth[]): string {
-  const regions = groups.flatMap(({ group }) => (group === 0 ? [] : group));
+  const regions = groups.flatMap(({ group }) => (group === 0 ? [] : group)).sort((a, b) => a - b);
   const ids = `region${regions.length === 1 ? "" : "s"} ${regions.join(", ")}`;
   const names = [
     ...(regions.length < groups.length ? ["PD"] : []),

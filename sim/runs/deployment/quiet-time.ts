@@ -2,10 +2,10 @@
  * Skips the time in which nothing happens to a deployment. An idle cluster still has hundreds of
  * ticks and heartbeats in a second, so that an hour of them would take a minute.
  *
- * During a skip, both clocks of every server stand still and all pending events wait, so no server
- * notices it. One long timer decides about redundancy, and must count the skipped time: PD replaces
- * a store that has been silent for `max-store-down-time`. So a skip adds its length to the silence
- * that PD's leader has noted, and it ends before that timer does.
+ * During a skip, the clocks of all servers and clients stand still and all pending events wait, so
+ * no node notices it. One long timer decides about redundancy, and must count the skipped time: PD
+ * replaces a store that has been silent for `max-store-down-time`. So a skip adds its length to the
+ * silence that PD's leader has noted, and it ends before that timer does.
  */
 import * as idMap from "../../../engine/base/id-map.ts";
 import type { PlacementState } from "../../../engine/placement/index.ts";
@@ -18,6 +18,7 @@ import { PLACEMENT_STEPPED } from "../../kernel/events.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { PlacementMachine, World, WorldEvent } from "../../kernel/world.ts";
 import { electionUs } from "../recovery-time/elections.ts";
+import { clientState } from "../../cluster/client-state.ts";
 
 const POLL_US = 1_000_000;
 /** In election timeouts. It outlasts the periodic check of hibernating regions, which takes 30. */
@@ -102,6 +103,7 @@ function skip(world: World, us: number): void {
     suspend(clock, world.timeUs, us);
     stepWall(clock, -us);
   }
+  clientState(world).skippedUs += us;
   world.timeUs += us;
 }
 

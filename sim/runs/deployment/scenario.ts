@@ -12,6 +12,7 @@ import { watchRecords } from "../../checkers/record-audit.ts";
 import { watchReplicaData } from "../../checkers/replicas.ts";
 import type { Deployment } from "../../cluster/deployment.ts";
 import type { Scenario } from "../scenario.ts";
+import { type CheckName, checkName } from "../../checkers/verdict.ts";
 
 /**
  * The checks of Raft's safety, of the replicas' data and of what clients read. The others assume
@@ -30,6 +31,12 @@ const CHECKERS: Scenario["checkers"] & {} = [
   watchPublishedValues,
   watchRedundancy,
 ];
+
+/**
+ * Workloads make these checks themselves. They bound the times of calls by the default settings,
+ * one zone and clocks that never stand still, and a deployment has its own bounds instead.
+ */
+export const TIMED_CHECKS: readonly CheckName[] = [checkName("specification"), "heartbeats"];
 
 export function withDeployment(scenario: Scenario, deployment: Deployment): Scenario {
   const { stores, members, store, placement } = deployment;

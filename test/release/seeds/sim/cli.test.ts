@@ -29,7 +29,7 @@ const good = (job: Job): Summary => ({
 });
 
 test("every scenario is listed with its one line", async () => {
-  const { status, out } = await said(["list"]);
+  const { status, out } = await said(["list", "--all"]);
   assert.is(status, 0);
   assert.is(out.trim().split("\n").length, SCENARIOS.length);
   for (const { name, summary } of SCENARIOS) assert.ok(out.includes(name) && out.includes(summary));
