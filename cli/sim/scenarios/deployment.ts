@@ -85,8 +85,8 @@ function checkPlacement(
   const edits = groups.flatMap(bundleEdits);
   const problem =
     edits.length === 0 ? undefined : changeProblem({ type: "edit_rules", edits }, settings, stores);
-  const stored = problem ?? editRules(defaultRules(), edits);
-  const rules = typeof stored === "string" ? stored : rulesInForce(stored, settings);
+  const before = problem ?? rulesInForce(defaultRules(), settings);
+  const rules = typeof before === "string" ? before : editRules(before, edits);
   if (typeof rules === "string") throw new Error(`cluster.rules: ${rules}`);
   const borders = new Set(rules.rules.flatMap(({ startKey, endKey }) => [startKey, endKey]));
   const ranges = [...borders].map((key) => itemsAt(rules.index, key));

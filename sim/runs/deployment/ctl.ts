@@ -3,7 +3,6 @@ import { gatherEvidence, mayPass, type Probes } from "../../../client/core/redun
 import type { Ticket } from "../../../engine/base/ids.ts";
 import { checkRedundancy } from "../../../engine/placement/admin/redundancy/check.ts";
 import type { Change, Layout } from "../../../engine/placement/admin/redundancy/types.ts";
-import type { PlacementState } from "../../../engine/placement/index.ts";
 import type { AdminOrder } from "../../../engine/placement/types.ts";
 import { order } from "../../cluster/admin.ts";
 import type { Step } from "../../cluster/deployment.ts";
@@ -67,7 +66,7 @@ export class Ctl {
    */
   async approve(
     { waitMs, isForced }: Pick<Step, "waitMs" | "isForced">,
-    changeOf: (layout: Layout, state: PlacementState) => Change,
+    changeOf: (layout: Layout) => Change,
     onWait: (objection: string) => void,
   ): Promise<readonly string[]> {
     if (isForced) return [];
@@ -80,7 +79,7 @@ export class Ctl {
       const layout = leader && layoutOf(leader.state!);
       let [objection, isWorthWaiting] = [NO_LEADER, true];
       if (leader !== undefined && layout !== undefined) {
-        const change = changeOf(layout, leader.state!);
+        const change = changeOf(layout);
         const evidence = await gatherEvidence(change, layout, this.#probes(leader));
         // Nothing may be changed once the faults have ended.
         await this.sleep(0);

@@ -1,10 +1,8 @@
 /** Carries out the steps of a deployment's operator, as the manual describes them. */
 import { unreachable } from "../../../engine/base/assert.ts";
-import { rulesInForce } from "../../../engine/placement/admin/redundancy/rules.ts";
 import { loadOf } from "../../../engine/placement/catalog/registry.ts";
 import type { PlacementState } from "../../../engine/placement/index.ts";
 import { bundleEdits, editRules } from "../../../engine/placement/policy/rules.ts";
-import { settingsOf } from "../../../engine/placement/schedule/cluster/view.ts";
 import { StoreState } from "../../../engine/protocol/gen/metapb.ts";
 import { isJoined } from "../../../engine/store/query.ts";
 import { isDrawn } from "../../base/decisions/decisions.ts";
@@ -197,9 +195,8 @@ class Operator {
     const edits = step.rules.flatMap(bundleEdits);
     const warnings = await this.#ctl.approve(
       step,
-      ({ stores }, state) => {
-        const stored = editRules(state.catalog.policy.rules, edits);
-        const rules = typeof stored === "string" ? stored : rulesInForce(stored, settingsOf(state));
+      ({ stores, rules: before }) => {
+        const rules = editRules(before, edits);
         if (typeof rules === "string") throw new Refusal(rules);
         return { type: "set_rules", rules, stores };
       },

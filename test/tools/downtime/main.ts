@@ -89,6 +89,14 @@ async function column(
   return cells;
 }
 
+let real: readonly string[] = [];
+await withNodes(async (nodes) => {
+  const cluster = await RealCluster.start(nodes);
+  real = await column("real", (one, round) =>
+    cluster.downtimeOf((probe) => one.real(cluster, round, probe)),
+  );
+  console.log(`load average ${loadavg()[1]!.toFixed(1)} on ${availableParallelism()} cores`);
+});
 const simulated = await column("simulated", async (one, round) => {
   const zones = Object.fromEntries(ZONES.map((zone) => [zone, {}]));
   const cluster = { zones, regions: STARTS.length };
@@ -96,12 +104,5 @@ const simulated = await column("simulated", async (one, round) => {
   const scenario = await loadDefinition({ cluster, workload, ...one.simulated(round) });
   return lengthMs((await measure(scenario, round + 1)).writesUnavailable);
 });
-await withNodes(async (nodes) => {
-  const cluster = await RealCluster.start(nodes);
-  const real = await column("real", (one, round) =>
-    cluster.downtimeOf((probe) => one.real(cluster, round, probe)),
-  );
-  const rows = CASES.map(({ name }, i) => [name, simulated[i]!, real[i]!]);
-  printTable(["writes unavailable: median (range)", "simulated", "real"], rows);
-  console.log(`load average ${loadavg()[1]!.toFixed(1)} on ${availableParallelism()} cores`);
-});
+const rows = CASES.map(({ name }, i) => [name, simulated[i]!, real[i]!]);
+printTable(["writes unavailable: median (range)", "simulated", "real"], rows);

@@ -6,14 +6,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import type { Node, Nodes } from "../../../bench/cluster/nodes.ts";
 import { waitFor } from "../../../bench/cluster/processes.ts";
-import { splitAt } from "../../../bench/cluster/split.ts";
 import { CURRENT_CLI } from "../../../bench/released.ts";
 import { ClientError, connectRaw, connectTxn } from "../../../client/index.ts";
-import { Key } from "../../../engine/base/bytes.ts";
+import { hexOf } from "../../rig/cluster/partitions/cluster.ts";
 import type { RegionJson } from "../../rig/cluster/pd-api-cluster.ts";
 
 export const ZONES: readonly string[] = ["a", "b", "c"];
-/** The first key of each region. */
+/** A key at the start of each region. */
 export const STARTS: readonly string[] = ["0", "A", "P", "a", "i", "q"];
 export const DOWN_MS = 2000;
 
@@ -42,7 +41,12 @@ export class RealCluster {
     await Promise.all(stores.map((node) => node.start()));
     const cluster = new RealCluster(members, stores);
     await cluster.#replicated();
-    await splitAt({ pds: members }, STARTS.slice(1).map(Key), false);
+    const body = JSON.stringify({ split_keys: STARTS.slice(1).map(hexOf) });
+    const url = `http://${members[0]!.address}/pd/api/v1/regions/split`;
+    await waitFor("the regions are split", PATIENCE_MS, async () => {
+      await (await fetch(url, { method: "POST", body })).arrayBuffer();
+      return (await members[0]!.regionStarts()).length === STARTS.length;
+    });
     return cluster;
   }
 
