@@ -79,4 +79,8 @@ export interface Injector {
   readonly inject: (decision: string, event: StoredFaultEvent, lastsUs: number) => boolean;
 }
 
-export const lasting = (lastsUs: number): string => `for ${seconds(lastsUs)}`;
+/** A fault of a deployment that lasts `"forever"` has this length, which no scenario exceeds. */
+export const FOREVER_US = 86_400_000_000;
+
+export const lasting = (lastsUs: number): string =>
+  lastsUs === FOREVER_US ? "until the end" : `for ${seconds(lastsUs)}`;

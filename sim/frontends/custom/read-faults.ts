@@ -16,6 +16,7 @@ import {
 } from "./fields.ts";
 import type { Fault } from "../../faults/fault-event.ts";
 import { serversOf, targetsOf, type Topology } from "../../cluster/deployment.ts";
+import { FOREVER_US } from "../../faults/definition.ts";
 
 /** What a fault may refer to. */
 export interface FaultScope {
@@ -83,7 +84,7 @@ function readRule(path: string, value: unknown, scope: FaultScope): FaultRule {
     targets: targets.map((one) => readTarget(`${path}.target`, one, type, scope)),
     delay,
     repeats,
-    lasts: isForever ? [MAX_DURATION_MS, MAX_DURATION_MS] : readRange(`${path}.for`, lasts),
+    lasts: isForever ? [FOREVER_US / 1000, FOREVER_US / 1000] : readRange(`${path}.for`, lasts),
     ...(isForever && { isForever }),
     chance: readProbability(`${path}.probability`, probability),
     amount:

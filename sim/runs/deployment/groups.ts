@@ -22,7 +22,8 @@ export interface GroupHealth {
   readonly hasQuorum: boolean;
   /** Whether no quorum would remain even if every fault that is not permanent ended. */
   readonly isLostForGood: boolean;
-  /** What is wrong with the voters that do not work, as in `store 2 is down`. */
+  /** The names of the voters that do not work, and what is wrong, as in `store 2 is down`. */
+  readonly servers: readonly string[];
   readonly problems: readonly string[];
 }
 
@@ -91,14 +92,15 @@ function healthOf(
   const connected = running
     .map((hub) => running.filter(({ node }) => areConnected(world, hub.node, node)))
     .reduce((most, some) => (some.length > most.length ? some : most), []);
-  const problems = voters
-    .filter((one) => !connected.includes(one))
-    .sort((a, b) => a.node - b.node)
-    .map((one) => `${one.name} ${problemOf(world, one, client) ?? "is cut off"}`);
+  const failing = voters.filter((one) => !connected.includes(one));
+  const problems = failing.map(
+    (one) => `${one.name} ${problemOf(world, one, client) ?? "is cut off"}`,
+  );
   return {
     group,
     wanted,
     working: connected.length,
+    servers: failing.map(({ name }) => name),
     hasQuorum: hasMajorities(voterSets, (one) => one !== undefined && connected.includes(one)),
     isLostForGood: !hasMajorities(voterSets, (one) => one !== undefined && one.status !== "broken"),
     problems: voterSets.flat().includes(undefined) ? [...problems, "a disk is lost"] : problems,

@@ -42,6 +42,7 @@ interface Impairment {
   groups: readonly GroupHealth[];
 }
 
+const NO_CAUSES: readonly string[] = ["operator_step", "pause_client", "crash_client"];
 const NAMED_CAUSES = 3;
 const NAMED_REGIONS = 4;
 
@@ -162,8 +163,8 @@ export class Meter {
       this.#prober.disturb(group);
     };
     on(world, FAULT_INJECTED, (_, type, text, lastsUs) => {
-      // The operator adds its steps, because it knows when they end.
-      if (type !== "operator_step")
+      // The operator adds its steps, because it knows when they end. No probe waits for a client.
+      if (!NO_CAUSES.includes(type))
         this.causes.push({ text, fromUs: world.timeUs, toUs: world.timeUs + lastsUs });
       disturb();
     });
@@ -241,15 +242,22 @@ export class Meter {
 
   #impairment(groups: readonly GroupHealth[]): Impairment {
     const { timeUs } = this.#world;
-    const [subject, cause] = [groupsText(groups), this.#causeSince(timeUs)];
+    const impaired = groups.flatMap(({ servers }) => servers);
+    const [subject, cause] = [groupsText(groups), this.#causeSince(timeUs, impaired)];
     return { fromUs: timeUs, cause, subject, lastsUs: 0, groups };
   }
 
-  /** The latest faults and steps that were in effect at some time since `fromUs`. */
-  #causeSince(fromUs: number): string {
+  /**
+   * The faults and steps that were in effect at some time since `fromUs`. Of many, it names those
+   * that mention one of `servers`, and otherwise the first.
+   */
+  #causeSince(fromUs: number, servers: readonly string[] = []): string {
     const active = this.causes.filter(({ toUs }) => toUs >= fromUs).map(({ text }) => text);
-    const more = active.length - NAMED_CAUSES;
-    const named = active.slice(-NAMED_CAUSES).join(", and ");
+    const mentions = (text: string): number =>
+      Number(text.match(/\b(store|pd) \d+/g)?.some((name) => servers.includes(name)) === true);
+    const chosen = active.toSorted((a, b) => mentions(b) - mentions(a)).slice(0, NAMED_CAUSES);
+    const more = active.length - chosen.length;
+    const named = (more > 0 ? chosen : active).join(", and ");
     return more > 0 ? `${named}, and ${more} more` : named || "no fault or step was in effect";
   }
 }

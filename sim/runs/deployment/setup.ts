@@ -4,8 +4,8 @@ import { encodeMemcomparable } from "../../../engine/base/memcomparable.ts";
 import { scan } from "../../../engine/placement/catalog/registry.ts";
 import { bundleEdits, type RuleSet } from "../../../engine/placement/policy/rules.ts";
 import type { PolicyChange } from "../../../engine/placement/policy/policy.ts";
-import { fitRegion, isSatisfied } from "../../../engine/placement/schedule/cluster/fit.ts";
-import { viewOf } from "../../../engine/placement/schedule/cluster/view.ts";
+import { inspect } from "../../../engine/placement/admin/queries.ts";
+import { isReplicated } from "../../../engine/placement/admin/region-queries.ts";
 import { isJoined } from "../../../engine/store/query.ts";
 import { counted } from "../../base/labels.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
@@ -90,21 +90,10 @@ export async function setUp(
 
 /** Says how many regions do not satisfy the rules, as PD's leader sees them, if there are any. */
 export function unsatisfiedRegions(world: World, leader: PlacementMachine): string | undefined {
-  const { config, catalog, leadership } = leader.state!;
-  const now = readClock(leader.clock, world.timeUs);
-  // `viewOf` caches its result in the state of scheduling, so it gets a copy.
-  const scheduling = { ...leadership!.scheduling };
-  const view = viewOf({
-    config,
-    catalog,
-    leadership: leadership!,
-    now,
-    scheduling,
-    effects: [],
-    problems: [],
-  });
-  const regions = scan(leadership!.registry, EMPTY_KEY, EMPTY_KEY, Infinity);
-  const { length } = regions.filter((info) => !isSatisfied(fitRegion(view, info)));
+  const context = inspect(leader.state!, readClock(leader.clock, world.timeUs));
+  if (context === undefined) return "the placement driver has no leader";
+  const regions = scan(context.leadership.registry, EMPTY_KEY, EMPTY_KEY, Infinity);
+  const { length } = regions.filter((info) => !isReplicated(context, info));
   return length === 0
     ? undefined
     : `${length} of ${regions.length} regions do not satisfy the rules`;
