@@ -88,7 +88,8 @@ export class RealCluster {
     let probes: readonly Promise<number>[] = [];
     await event(() => (probes = calls.map(repeat))).finally(() => end.abort());
     const waitsMs = await Promise.all(probes);
-    await Promise.all([raw.close(), txn.close()]);
+    raw.close();
+    txn.close();
     return Math.max(...waitsMs);
   }
 
