@@ -46,9 +46,10 @@ export type Step<Rules = readonly Bundle[]> = {
 
 export const TIME_BOUNDS = ["writesUnavailable", "readsUnavailable", "redundancyReduced"] as const;
 export type TimeBound = (typeof TIME_BOUNDS)[number];
+export const COUNT_BOUNDS = ["lostQuorums", "failedSteps"] as const;
 
 /** Times are in milliseconds. */
-export type Bounds = Readonly<Partial<Record<TimeBound | "lostQuorums", number>>>;
+export type Bounds = Readonly<Partial<Record<TimeBound | (typeof COUNT_BOUNDS)[number], number>>>;
 
 export interface Deployment extends Topology {
   readonly store: StoreSettings;

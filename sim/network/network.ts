@@ -123,6 +123,9 @@ export function healNetwork(network: Network, profile: NetworkProfile): void {
 export const isCut = (network: Network, from: number, to: number): boolean =>
   (network.cuts[from * network.size + to] as number) > 0;
 
+export const areConnected = (network: Network, a: number, b: number): boolean =>
+  !isCut(network, a, b) && !isCut(network, b, a);
+
 /** Whether nothing that is sent now arrives soon: the link is cut, or stalls. */
 export const isStopped = (network: Network, from: number, to: number, timeUs: number): boolean =>
   isCut(network, from, to) || (network.clogs[from * network.size + to] as number) > timeUs;

@@ -38,9 +38,13 @@ import { reached } from "../cluster/coverage-points.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { publishedOf } from "../checkers/published-state.ts";
 import { CONNECT_FAILED, CONNECT_FAILS_MS, Connections } from "../kernel/connections.ts";
+import { PROBER } from "../kernel/names.ts";
+import { areConnected } from "../network/network.ts";
 
 /** A connection on which nothing has come for so long is given up, whatever the caller allows. */
 const SILENCE_MS = 1500;
+/** Linux's shortest timeout for a retransmission. */
+const FIRST_RETRANSMISSION_MS = 200;
 
 /** Real timers take no longer delay. */
 const LONGEST_MS = 2 ** 31 - 1;
@@ -109,11 +113,27 @@ export function asyncClient(
     const timeoutUs = trueUs(Math.ceil(waitMs * 1000));
     const sent = beginCall(world, node, to, request, timeoutUs, { type: "client", client, tag });
     const answering = new Promise<Outcome>((resolve) => calls.set(tag, resolve));
-    return unlessAborted(signal, answering, () => {
+    const giveUp = (): void => {
       // Without the request path, the server goes on with the call until its deadline.
       if (!sent.over) serviceOf(world).path?.abort(sent);
       settle(calls, tag, { type: "lost" });
-    });
+    };
+    if (name === PROBER) void retransmit(to, tag, giveUp);
+    return unlessAborted(signal, answering, giveUp);
+  };
+
+  /**
+   * A cut link drops a message for good, whereas TCP sends it again after ever longer pauses. So
+   * that a short cut is not measured as a whole timeout, the call ends, and the library repeats it,
+   * at the first retransmission that would get through.
+   */
+  const retransmit = async (to: Machine, tag: number, giveUp: () => void): Promise<void> => {
+    let wasCut = false;
+    for (let pauseMs = FIRST_RETRANSMISSION_MS; calls.has(tag); pauseMs *= 2) {
+      if (!areConnected(world.network, node, to.node)) wasCut = true;
+      else if (wasCut) return giveUp();
+      await sleep(pauseMs, undefined);
+    }
   };
 
   const call = async <Reply>(

@@ -31,10 +31,14 @@ export async function loadScenario(
 
 /** The command line checks the range of `stores`. A saved schedule may be outside it. */
 function withOverrides(scenario: Scenario, { stores, duration }: Overrides): Scenario {
+  const endMs = duration === undefined ? Infinity : readDuration("--duration", duration);
+  const late = scenario.deployment?.steps.find(({ atMs }) => atMs >= endMs);
+  if (late !== undefined)
+    throw new Error(`--duration must be over ${late.atMs / 1000}s, when "${late.text}" begins`);
   const overridden = (one: Scenario): Scenario => ({
     ...one,
     ...(duration !== undefined && {
-      safetyMs: readDuration("--duration", duration),
+      safetyMs: endMs,
       hasFixedDuration: true,
     }),
     ...(stores !== undefined &&

@@ -45,6 +45,8 @@ const MEMORY = {
   "rocksdb.defaultcf.write-buffer-size": DEFAULT_BASE.memtableBytes,
 };
 const NAMED_KEYS = 12;
+/** It is honoured, but is a long timer of a store, whose clock stands still during a skip. */
+const PEER_DOWN = "raftstore.max-peer-down-duration";
 
 /** The files' paths are relative to `directory`. An error has one line for each problem. */
 export function loadSettings(plan: DeploymentPlan, directory: string): Settings {
@@ -55,10 +57,14 @@ export function loadSettings(plan: DeploymentPlan, directory: string): Settings 
   if (problem !== undefined) throw new Error(inFile(config.store, problem));
   const made = pdSettings({}, withDefaults(plan, pd.honoured), { seed: 0, clusterIdSeed: 0n });
   if (!made.ok) throw new Error(inFile(config.pd, made.detail));
+  const skipped =
+    store.values[PEER_DOWN] === undefined
+      ? []
+      : [`${config.store}: ${PEER_DOWN} does not count the quiet time that a run skips`];
   return {
     store: storeSettings({ ...store.honoured, ...MEMORY }),
     placement: made.value.placement,
-    warnings: [...store.warnings, ...pd.warnings],
+    warnings: [...store.warnings, ...skipped, ...pd.warnings],
   };
 }
 

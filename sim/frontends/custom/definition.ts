@@ -166,6 +166,8 @@ export interface ScenarioDefinition<State = undefined> {
         readonly readsUnavailable?: Duration | undefined;
         readonly redundancyReduced?: Duration | undefined;
         readonly lostQuorums?: number | undefined;
+        /** How many steps may be refused or stay unfinished. Default: 0. */
+        readonly failedSteps?: number | undefined;
       }
     | undefined;
   /** How long clients and faults run. Default: `"20s"`. */

@@ -2,6 +2,7 @@
 import { isRecord } from "../../base/plain-data.ts";
 import {
   type Bounds,
+  COUNT_BOUNDS,
   type Step,
   targetsOf,
   TIME_BOUNDS,
@@ -168,11 +169,11 @@ const readRuleSource = (field: string, value: unknown): RuleSource =>
 
 const readBounds = (value: unknown): Bounds =>
   Object.fromEntries(
-    Object.entries(readObject("bounds", value, [...TIME_BOUNDS, "lostQuorums"]))
+    Object.entries(readObject("bounds", value, [...TIME_BOUNDS, ...COUNT_BOUNDS]))
       .filter(([, bound]) => bound !== undefined)
       .map(([name, bound]) => [
         name,
-        name === "lostQuorums"
+        COUNT_BOUNDS.some((one) => one === name)
           ? readInteger(`bounds.${name}`, bound, 0, 1_000_000)
           : readDuration(`bounds.${name}`, bound, 0),
       ]),

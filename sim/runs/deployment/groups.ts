@@ -12,7 +12,7 @@ import { isInitialized } from "../../../engine/region/descriptor.ts";
 import { absences } from "../../cluster/deployment.ts";
 import { placedReplicas } from "../../cluster/replicas.ts";
 import type { Machine, World } from "../../kernel/world.ts";
-import { isCut } from "../../network/network.ts";
+import { areConnected } from "../../network/network.ts";
 
 export interface GroupHealth {
   /** 0 is the placement driver. */
@@ -71,12 +71,15 @@ export function healthOfGroups(
 
 /** The text continues a sentence about the server. It is undefined if the server works. */
 export function problemOf(world: World, machine: Machine, client: number): string | undefined {
-  const { status, disk, node } = machine;
+  const { status, node } = machine;
   if (status === "broken") return `is ${absences(world).get(machine) ?? "lost"}`;
   if (status !== "up") return `is ${status}`;
-  if (!areConnected(world, node, client)) return "is cut off";
-  return disk.model.capacityBytes < Number.MAX_SAFE_INTEGER ? "has a full disk" : undefined;
+  if (!areConnected(world.network, node, client)) return "is cut off";
+  return hasFullDisk(machine) ? "has a full disk" : undefined;
 }
+
+export const hasFullDisk = ({ disk }: Machine): boolean =>
+  disk.model.capacityBytes < Number.MAX_SAFE_INTEGER;
 
 /** A voter is undefined if its store has lost its disk, and with that its id. */
 function healthOf(
@@ -90,7 +93,7 @@ function healthOf(
   const running = voters.filter((one) => problemOf(world, one, client) === undefined);
   // The voters around the one that reaches the most, which could lead them.
   const connected = running
-    .map((hub) => running.filter(({ node }) => areConnected(world, hub.node, node)))
+    .map((hub) => running.filter(({ node }) => areConnected(world.network, hub.node, node)))
     .reduce((most, some) => (some.length > most.length ? some : most), []);
   const failing = voters.filter((one) => !connected.includes(one));
   const problems = failing.map(
@@ -106,6 +109,3 @@ function healthOf(
     problems: voterSets.flat().includes(undefined) ? [...problems, "a disk is lost"] : problems,
   };
 }
-
-const areConnected = ({ network }: World, a: number, b: number): boolean =>
-  !isCut(network, a, b) && !isCut(network, b, a);

@@ -7,7 +7,7 @@ import type { RuleSet } from "../../../engine/placement/policy/rules.ts";
 import { counted } from "../../base/labels.ts";
 import { checkName, passed, violated } from "../../checkers/verdict.ts";
 import { type Bounds, TIME_BOUNDS } from "../../cluster/deployment.ts";
-import { FAULT_INJECTED } from "../../faults/definition.ts";
+import { FAULT_INJECTED, FOREVER_US } from "../../faults/definition.ts";
 import { EVENT_HANDLED, PLACEMENT_STEPPED, REPLICA_CHANGED } from "../../kernel/events.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { World } from "../../kernel/world.ts";
@@ -58,6 +58,8 @@ export class Meter {
   #rules: RuleSet;
   #lookedUs: number;
   #disturbedUs: number;
+  /** Set if the duration has ended while nothing was in effect but faults that last forever. */
+  #isLasting = false;
 
   /** `rules` are those in force now. */
   constructor(world: World, bounds: Bounds, rules: RuleSet) {
@@ -79,8 +81,13 @@ export class Meter {
     return this.#quorums.some(({ groups }) => groups.some((one) => one.isLostForGood));
   }
 
-  /** When the cluster was last disturbed, or a probe began that still waits. */
+  /**
+   * When the cluster was last disturbed, or a probe began that still waits. While all groups have a
+   * quorum, a wait may end by any timer, so that a skip would lengthen it.
+   */
   get activeUs(): number {
+    if (this.isWaiting && this.#quorums.every(({ groups }) => groups.length === 0))
+      return this.#world.timeUs;
     return Math.max(this.#disturbedUs, ...[...this.#prober.waiting].map(({ fromUs }) => fromUs));
   }
 
@@ -129,8 +136,24 @@ export class Meter {
   }
 
   /**
-   * Fails the run if a figure exceeds its bound. Unless `isFinal`, a period that can still end is
-   * left to do so, and the failure then has its whole length.
+   * Takes the last look. The recovery mends even a partition that lasts forever, so a quorum that
+   * only such faults keep away is counted as lost for good. `isWhole` is false if a schedule has
+   * shortened the duration.
+   */
+  end(isWhole: boolean): void {
+    this.look();
+    const { timeUs } = this.#world;
+    const active = this.causes.filter(({ toUs }) => toUs >= timeUs);
+    if (active.some(({ fromUs, toUs }) => toUs - fromUs !== FOREVER_US)) return;
+    this.#isLasting = isWhole;
+    if (active.length === 0) return;
+    for (const one of [...Object.values(this.#reduced), ...this.#quorums])
+      one.groups = one.groups.map((group) => ({ ...group, isLostForGood: !group.hasQuorum }));
+  }
+
+  /**
+   * Fails the run if a figure exceeds its bound, or a quorum is lost for good. Unless `isFinal`, a
+   * period that can still end is left to do so, and the failure then has its whole length.
    */
   judge(isFinal: boolean): void {
     const world = this.#world;
@@ -139,11 +162,19 @@ export class Meter {
     for (const name of TIME_BOUNDS) {
       const [boundMs, period] = [this.#bounds[name], figures[name]];
       if (boundMs === undefined || (period !== undefined && !isKnown(period))) continue;
-      if (period === undefined || lengthMs(period) <= boundMs) passed(world, checkName(name));
+      const isExceeded = lengthMs(period) > boundMs;
+      const isUndecided = name === "redundancyReduced" && this.#isLasting && period?.isOpen;
+      if (period === undefined || !(isExceeded || isUndecided)) passed(world, checkName(name));
       else {
         const figure = `${FIGURE_NAMES[name]}: ${lengthText(period)}, and the bound is ${timeText(boundMs)}`;
-        violated(world, checkName(name), `${figure}; ${periodText(period)}`, {});
+        const remedy = isExceeded ? "" : ", so the duration is too short to judge it";
+        violated(world, checkName(name), `${figure}${remedy}; ${periodText(period)}`, {});
       }
+    }
+    const lost = figures.lostQuorums.find(({ isForGood }) => isForGood);
+    if (lost !== undefined) {
+      const text = `a quorum is lost for good, ${periodText(lost)}`;
+      return violated(world, checkName("lostQuorums"), text, {});
     }
     const { lostQuorums: most } = this.#bounds;
     if (most === undefined) return;

@@ -15,6 +15,7 @@ import { failSimulator } from "../../kernel/simulator-error.ts";
 import type { World } from "../../kernel/world.ts";
 import { join } from "../../workloads/async-client.ts";
 import { failureOf } from "../../workloads/library.ts";
+import { hasFullDisk } from "./groups.ts";
 import { Pacer } from "./pacer.ts";
 
 /** A call that has not succeeded yet, or just has. */
@@ -37,6 +38,8 @@ export class Prober {
   readonly #onSuccess: (wait: Wait) => void;
   /** By group, the probes and the first key of the region when they were made. */
   readonly #probes = new Map<number, { readonly start?: Key; readonly pacers: Pacer[] }>();
+  /** It stays set, because a store notices only later that it has room again. */
+  #hasMetFullDisk = false;
 
   constructor(world: World, onSuccess: (wait: Wait) => void) {
     this.#world = world;
@@ -63,7 +66,7 @@ export class Prober {
       const key = keyToBytes(`${start}\0downtime` as Key);
       const pacers = [
         this.#probe("read", group, () => this.#raw.get(key)),
-        this.#probe("write", group, () => this.#raw.delete(key)),
+        this.#probe("write", group, () => this.#write(key)),
       ];
       this.#probes.set(group, { start, pacers });
     }
@@ -73,6 +76,17 @@ export class Prober {
   disturb(group?: number): void {
     const probes = group === undefined ? this.#probes.values() : [this.#probes.get(group)];
     for (const probe of probes) for (const pacer of probe?.pacers ?? []) pacer.disturb();
+  }
+
+  /**
+   * A store with a full disk still deletes. So the probe then offers a value, in a swap whose
+   * comparison fails.
+   */
+  #write(key: Uint8Array): Promise<unknown> {
+    this.#hasMetFullDisk ||= this.#world.stores.some(hasFullDisk);
+    return this.#hasMetFullDisk
+      ? this.#raw.compareAndSwap(key, "absent", "probe")
+      : this.#raw.delete(key);
   }
 
   #probe(kind: Wait["kind"], group: number, call: () => Promise<unknown>): Pacer {

@@ -2,7 +2,6 @@
  * The phases of a deployment's run: the setup, the measured time with its faults and steps, and the
  * recovery, after which the data is checked.
  */
-import { narrateNow } from "../../base/trace/trace.ts";
 import { checkHistories } from "../../checkers/history.ts";
 import { absentServers, type Deployment } from "../../cluster/deployment.ts";
 import { EVERYBODY, setLeftOut } from "../../cluster/left-out.ts";
@@ -18,7 +17,7 @@ import type { Workloads } from "../workload-clients.ts";
 import type { Downtime } from "./downtime.ts";
 import { Meter } from "./meter.ts";
 import { setUp } from "./setup.ts";
-import { startSteps } from "./steps.ts";
+import { judgeSteps, startSteps } from "./steps.ts";
 import { skipQuietTime, watchScheduling } from "./quiet-time.ts";
 
 export interface Rehearsal {
@@ -64,10 +63,10 @@ export async function rehearse(
     skipQuietTime(world, deployment, () => Math.max(meter.activeUs, scheduledUs()), endUs);
   }
   const progress = await runSafetyPhase(world, scenario, untilUs);
-  if (!isOver(world)) meter.look();
-  if (meter.isLostForGood) {
-    narrateNow(world, "phase", "a quorum is lost for good, so the data cannot be read and checked");
-  } else if (!isOver(world)) {
+  // Shrinking must not leave a step unfinished, or a period open, by ending the faults early.
+  const isWhole = world.decisions.schedule.safetyUs === undefined;
+  if (!isOver(world)) meter.end(isWhole);
+  if (!isOver(world) && !meter.isLostForGood) {
     if (driver !== undefined) await driver.finish(livenessMs);
     else await recover(world, workloads.audit, livenessMs, absentServers(world), undefined);
     // An outage that the end of the faults has cut short lasts until its probe succeeds.
@@ -81,5 +80,6 @@ export async function rehearse(
   }
   if (!isOver(world)) meter.judge(true);
   const undecided = isOver(world) || driver !== undefined ? 0 : checkHistories(world).undecided;
+  if (!isOver(world)) judgeSteps(world, steps, deployment.bounds, isWhole);
   return { faults, progress, undecided, downtime: { ...meter.figures, steps } };
 }

@@ -8,8 +8,10 @@ import { isJoined } from "../../../engine/store/query.ts";
 import { isDrawn } from "../../base/decisions/decisions.ts";
 import { counted } from "../../base/labels.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
+import { checkName, passed, violated } from "../../checkers/verdict.ts";
 import {
   absences,
+  type Bounds,
   type Deployment,
   namesAt,
   retire,
@@ -27,7 +29,7 @@ import { on } from "../../kernel/run-state.ts";
 import { failSimulator } from "../../kernel/simulator-error.ts";
 import type { Machine, StoreMachine, World } from "../../kernel/world.ts";
 import { Ctl, Refusal } from "./ctl.ts";
-import type { StepOutcome } from "./downtime.ts";
+import { type StepOutcome, timeText } from "./downtime.ts";
 import type { Meter } from "./meter.ts";
 import { unsatisfiedRegions } from "./setup.ts";
 
@@ -76,6 +78,33 @@ export function startSteps(
     later(world, atMs * 1000, "step", () => injectFault(world, name, event, 0));
   }
   return outcomes;
+}
+
+/**
+ * Fails a run whose maintenance has not taken place, because its downtime then says nothing about
+ * that maintenance. An unfinished step counts only if the run has had its whole duration.
+ */
+export function judgeSteps(
+  world: World,
+  outcomes: readonly StepOutcome[],
+  { failedSteps = 0 }: Bounds,
+  isWhole: boolean,
+): void {
+  if (outcomes.length === 0) return;
+  const failed = outcomes.filter(
+    ({ state }) => state === "refused" || (isWhole && state !== "done"),
+  );
+  const excess = failed[failedSteps];
+  if (excess === undefined) return passed(world, checkName("failedSteps"));
+  const { text, fromMs, state, detail } = excess;
+  const remedy =
+    state === "refused" ? "change the plan" : "change the plan or lengthen the duration";
+  violated(
+    world,
+    checkName("failedSteps"),
+    `the step "${text}" at ${timeText(fromMs)} is ${state}${detail && `: ${detail}`}; ${remedy}, or set bounds.failedSteps to ${failed.length}`,
+    {},
+  );
 }
 
 /** Performs one step. Its methods resolve to warnings, and reject with a `Refusal`. */

@@ -152,7 +152,10 @@ test("commands that the simulator prints begin as the one that has started it", 
     (await runIn(env, "sim", "debug", "nothing", "--seed", "1")).err;
   assert.match(await printed({}), '"npm run sim -- list --all" shows them');
   const RUTILE_COMMAND = "npm run planted -- sim C01";
-  assert.match(await printed({ RUTILE_COMMAND }), '"npm run planted -- sim C01 list" shows them');
+  assert.match(
+    await printed({ RUTILE_COMMAND }),
+    '"npm run planted -- sim C01 list --all" shows them',
+  );
 });
 
 /** The files and sources that a command has loaded, by their paths in the project. */

@@ -76,6 +76,7 @@ test("a file's settings apply, and each key that does not is named", async () =>
       "store.toml": `memory-usage-limit = "64GiB"
         security.ca-path = "/no/such/ca.pem"
         server.grpc-concurrency = 4
+        raftstore.max-peer-down-duration = "5m"
         raftstore.raft-election-timeout-ticks = 50`,
       "pd.toml": `schedule.max-store-down-time = "5m"
         security.cacert-path = "/no/such/ca.pem"`,
@@ -89,6 +90,7 @@ test("a file's settings apply, and each key that does not is named", async () =>
       "store.toml: not simulated: memory-usage-limit",
       "store.toml: not simulated: security.ca-path",
       "store.toml: without effect, as on a real server: server.grpc-concurrency",
+      "store.toml: raftstore.max-peer-down-duration does not count the quiet time that a run skips",
       "pd.toml: not simulated: security.cacert-path",
       "pd.toml sets no location labels, so PD may put all replicas of a region in one zone",
     ],
@@ -126,6 +128,14 @@ test("servers are numbered by zone and host, and the stores of a host are one no
 test("the example loads without a warning", async () => {
   const { deployment } = await loadScenario("examples/zone-loss/scenario.mjs", []);
   assert.equal([deployment?.warnings, deployment?.placement.storeDownMs], [[], 1_800_000]);
+});
+
+test("--duration cannot leave out a step", async () => {
+  const outcome = await loadScenario("examples/zone-loss/scenario.mjs --duration 5s", []).then(
+    () => "it is accepted",
+    (error: Error) => error.message,
+  );
+  assert.match(outcome, '--duration must be over 10s, when "remove store 2" begins');
 });
 
 test("the list has the scenarios for users, and the others behind them only on request", async () => {

@@ -60,6 +60,51 @@ test("each bound fails a run that exceeds it, also if only PD is down or the los
   }
 });
 
+test("a short cut of the network is not measured as the timeout of a call", async () => {
+  const faults = [{ type: "partition", target: "store 1", at: "1s", for: "300ms" }];
+  const run = await measure(
+    await loadDefinition({ ...SMALLEST, duration: "4s", faults, bounds: {} }),
+  );
+  for (const { lastsMs } of [run.writesUnavailable!, run.readsUnavailable!])
+    assert.ok(lastsMs > 300 && lastsMs < 1500, `${lastsMs} ms`);
+});
+
+test("a full disk stops writes, although it still allows deletes", async () => {
+  const faults = [{ type: "full-disk", target: "store 1", at: "1s", for: "10s" }];
+  const run = await measure(
+    await loadDefinition({ ...SMALLEST, duration: "15s", faults, bounds: {} }),
+  );
+  const { lastsMs } = run.writesUnavailable!;
+  assert.ok(lastsMs > 9000 && lastsMs < 14_000, `${lastsMs} ms`);
+});
+
+test("a run does not pass if its maintenance is not done, or its outage has no end", async () => {
+  const forever = (type: string): object => ({
+    faults: [{ type, target: "store 1", at: "1s", for: "forever" }],
+    bounds: {},
+  });
+  const restart = { type: "restart", target: "store 1", at: "1s", for: "1m", force: true };
+  const steps = [{ type: "remove-store", target: "store 1", at: "1s" }];
+  const short = {
+    cluster: { ...SMALLEST.cluster, config: { pd: "pd.toml" } },
+    bounds: { redundancyReduced: "1h" },
+  };
+  const cases = [
+    [{ steps }, /^the step "remove store 1" at 1s is refused: .* set bounds.failedSteps to 1$/],
+    [{ steps, bounds: { failedSteps: 1 } }, /^passed$/],
+    [{ steps: [restart] }, /^the step "restart store 1" at 1s is unfinished: store 1 does not/],
+    [forever("crash"), /^a quorum is lost for good, from 1s, region 2/],
+    [forever("partition"), /^a quorum is lost for good, from 1s, region 2/],
+    [short, /^redundancy reduced: at least 2s, .* the duration is too short/],
+  ] as const;
+  for (const [fields, text] of cases) {
+    const files = { "pd.toml": "replication.max-replicas = 3" };
+    const scenario = await loadDefinition({ ...SMALLEST, duration: "2s", ...fields }, files);
+    const { violation } = await runSeed(scenario, "1", drain);
+    assert.match(violation?.text ?? "passed", text);
+  }
+});
+
 test("a batch gives the median and the worst seed, and a permanent outage is the worst", () => {
   const summaryOf = (lastsMs: number, i: number): Summary => {
     const period = { fromMs: 0, lastsMs, subject: "region 2", cause: "a fault" };

@@ -51,6 +51,7 @@ test("steps are carried out or refused as ctl decides", async () => {
         { type: "set-rules", rules: rules(1), at: "55s" },
       ],
       faults: [{ type: "power-loss", target: "zone b", at: "40s", for: "10s" }],
+      bounds: { failedSteps: 3 },
     }),
   );
   assert.equal(
