@@ -69,13 +69,18 @@ test("a short cut of the network is not measured as the timeout of a call", asyn
     assert.ok(lastsMs > 300 && lastsMs < 1500, `${lastsMs} ms`);
 });
 
-test("a full disk stops writes, although it still allows deletes", async () => {
-  const faults = [{ type: "full-disk", target: "store 1", at: "1s", for: "10s" }];
-  const run = await measure(
-    await loadDefinition({ ...SMALLEST, duration: "15s", faults, bounds: {} }),
-  );
-  const { lastsMs } = run.writesUnavailable!;
-  assert.ok(lastsMs > 9000 && lastsMs < 14_000, `${lastsMs} ms`);
+test("full disks stop writes, although they still allow deletes", async () => {
+  const target = ["store 1", "store 2", "store 3"];
+  const definition = {
+    ...SMALLEST,
+    cluster: { ...SMALLEST.cluster, stores: 3 },
+    duration: "12s",
+    faults: [{ type: "full-disk", target, at: "1s", for: "10s" }],
+    bounds: {},
+  };
+  const { lastsMs } = (await measure(await loadDefinition(definition))).writesUnavailable!;
+  // A store needs some seconds to notice that it has room again.
+  assert.ok(lastsMs > 9000 && lastsMs < 20_000, `${lastsMs} ms`);
 });
 
 test("a run does not pass if its maintenance is not done, or its outage has no end", async () => {
