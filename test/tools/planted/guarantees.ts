@@ -196,7 +196,7 @@ export const GUARANTEE_BUGS: readonly PlantedBug[] = [
   ]),
   bug("GU24", "a store asks for cores although one key saturates it", "placement", "store-load", [
     "engine/store/load/idle-cores",
-    " && !hasHotspot",
-    "",
+    "&& !hasHotspot",
+    "&& (!hasHotspot || turn.load.window.hotspots.length > 0)",
   ]),
 ];
