@@ -24,6 +24,16 @@ export function overloadOf(answer: Answer<TikvReply>): ServerIsBusy | undefined 
   return busy !== undefined && isOverloadReason(busy.reason) ? busy : undefined;
 }
 
+/**
+ * Whether a call may fail at once, because an announced outage outlasts its timeout. In virtual
+ * time, a call with a signal waits: the signal may end it first, and with another error.
+ */
+function isOutlasted(backoff: Backoff, outageMs: number | undefined): boolean {
+  if (outageMs === undefined || backoff.leftMs >= outageMs) return false;
+  const callers = backoff.callers ?? [backoff];
+  return outageMs === Infinity || callers.every(({ signal }) => signal === undefined);
+}
+
 export class RouteErrors {
   readonly #regions: RegionCache;
   readonly #stores: StoreCache;
@@ -70,7 +80,7 @@ export class RouteErrors {
     }
     if (reason === "lost") backoff.sent.uncertain = true;
     const because = `${this.#nameOf(route)}: ${message}`;
-    if (backoff.leftMs < (announcedOutageMs(message) ?? -Infinity)) {
+    if (isOutlasted(backoff, announcedOutageMs(message))) {
       backoff.noteFailure(because);
       backoff.giveUp();
     }

@@ -53,7 +53,7 @@ test("a sweep gives a rare write in a busy transaction a chance many times as hi
   assert.ok(faults.rare > 80 && faults.rare > (10 * faults.usual) / 99, JSON.stringify(faults));
 });
 
-test("a quick failure has the error of a timeout, and spares a call with a longer one", async () => {
+test("a quick failure has the error of a timeout, and spares a longer one or a signal", async () => {
   const strike = {
     type: "at_request",
     client: "process 1",
@@ -66,18 +66,22 @@ test("a quick failure has the error of a timeout, and spares a call with a longe
   } as const;
   const strikes = [{ name: "fault/cut", atUs: 0, lastsUs: 65_000_000, strike }];
   const schedule = { drawn: [], strikes, fates: [], operations: [] };
-  const outcomeWith = async (timeoutMs?: number): Promise<unknown> => {
+  const outcomeWith = async (timeoutMs?: number, abortMs?: number): Promise<unknown> => {
     const body = async ({ txn, nowMs, heal }: Simulation): Promise<unknown> => {
       const fromMs = nowMs();
-      const error = await txn.put("key", "x", { timeoutMs }).catch((thrown: unknown) => thrown);
+      const signal = abortMs === undefined ? undefined : AbortSignal.timeout(abortMs);
+      const error = await txn
+        .put("key", "x", { timeoutMs, signal })
+        .catch((thrown: unknown) => thrown);
       const isQuick = nowMs() - fromMs < 1000;
       await heal();
       return [error instanceof ClientError && error.reason, isQuick, !!(await txn.get("key"))];
     };
-    return (await simulate(body, { ...SMALL, schedule })).value;
+    return (await simulate(body, { ...SMALL, schedule, ambient: "simulate" })).value;
   };
   assert.equal(await outcomeWith(), ["undetermined", true, true]);
   assert.equal(await outcomeWith(300_000), [false, false, true]);
+  assert.equal(await outcomeWith(undefined, 2000), ["undetermined", false, true]);
 });
 
 test("a pass names the lines that no fault could strike, and not their helper", async () => {
