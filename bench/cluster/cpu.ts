@@ -28,8 +28,14 @@ export function tickSeconds(pid: number): { own: number; endedChildren: number }
 
 /** Exact enough for an idle process, unlike `cpuSeconds`, but without threads that have ended. */
 export function threadSeconds(pid: number): number {
-  const nanosecondsOf = (thread: string): number =>
-    Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "latin1"), 10);
+  const nanosecondsOf = (thread: string): number => {
+    try {
+      return Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "latin1"), 10);
+    } catch {
+      // The thread has ended meanwhile.
+      return 0;
+    }
+  };
   return readdirSync(`/proc/${pid}/task`).reduce((sum, one) => sum + nanosecondsOf(one), 0) / 1e9;
 }
 

@@ -45,6 +45,7 @@ export const LOAD: KeyStep = {
     const batchesBefore = (before: number): number =>
       Math.ceil((rows * before) / rounds / BATCH_ROWS);
     const batches = batchesBefore(round + 1) - batchesBefore(round);
+    if (batches === 0) return { count: 0 };
     const outcome = await client.times("load", LOAD_CALLERS, batches);
     return { ...outcome, count: outcome.count * BATCH_ROWS };
   },

@@ -22,8 +22,11 @@ interface Line {
 
 type Columns = readonly (readonly [heading: string, of: (line: Line) => number])[];
 
-const figureOf = ({ samples }: Line, system: string, figure: Figure): number =>
-  median((samples.get(system) ?? []).map((sample) => sample[figure] ?? NaN));
+/** The median of the rounds, but for failures the worst round. */
+function figureOf({ samples }: Line, system: string, figure: Figure): number {
+  const values = (samples.get(system) ?? []).map((sample) => sample[figure] ?? NaN);
+  return figure === "failedShare" ? Math.max(0, ...values) : median(values);
+}
 
 /** The median of the rounds' ratios, because the machine's speed changes between rounds. */
 function ratioOf({ samples }: Line, system: string, peer: string, figure: Figure): number {

@@ -1,4 +1,5 @@
 /** The clusters of `tikv`, each with its data and its steps. */
+import { availableParallelism } from "node:os";
 import { calls, FAILOVER, FEED, IDLE, JOIN, type KeyStep } from "./key-steps.ts";
 import { keyWorkload, LOAD, RESTART, SPLIT } from "./key-steps.ts";
 import { SQL } from "./sql-steps.ts";
@@ -57,6 +58,7 @@ export const SITES: Readonly<Record<string, Site>> = {
     ...USUAL,
     stores: 1,
     usesAllCores: true,
+    memoryMib: 1024 * Math.max(2, availableParallelism()),
     workload: keyWorkload(SMALL, [LOAD, ...calls("get of 100", 64), ...calls("transfer", 1024)]),
   },
   "1000-regions": {

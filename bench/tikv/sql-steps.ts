@@ -46,7 +46,11 @@ const oltp = (test: string, threads: number): Step<Sql> => ({
     const limits = [`--table-size=${rows}`, `--threads=${threads}`, `--time=${seconds}`];
     const report = await sysbench(client, "round0", [...limits, test, "run"]);
     const figure = (pattern: RegExp): number => Number(pattern.exec(report)![1]);
-    return { count: figure(/transactions:\s+(\d+)/), p99Ms: figure(/percentile:\s+([\d.]+)/) };
+    return {
+      count: figure(/transactions:\s+(\d+)/),
+      failed: figure(/ignored errors:\s+(\d+)/),
+      p99Ms: figure(/percentile:\s+([\d.]+)/),
+    };
   },
 });
 
@@ -75,14 +79,14 @@ const once = (title: string, text: (round: number, sql: Sql) => string): Step<Sq
 const backupOf = (round: number, { directory }: Sql): string =>
   `'local://${join(directory, `backup${round}`)}'`;
 
-const BACKUP: Step<Sql> = once(
-  "BACKUP",
-  (round, sql) => `backup database round${round} to ${backupOf(round, sql)}`,
-);
+const BACKUP: Step<Sql> = {
+  ...once("BACKUP", (round, sql) => `backup database round${round} to ${backupOf(round, sql)}`),
+  kind: "needed",
+};
 
 /** It restores what `BACKUP` has written. */
 const RESTORE: Step<Sql> = {
-  title: "RESTORE of that BACKUP, a row",
+  title: "RESTORE, a row",
   kind: "each-round",
   async run({ client }, { round, rows }) {
     await client.run(`drop database round${round}`);

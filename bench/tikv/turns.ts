@@ -61,8 +61,10 @@ export async function runSite(
     const rounds = step.kind === "fault" ? 1 : plan.rounds;
     for (let round = 0; round < rounds; round++) {
       const figures: string[] = [];
-      // A turn may pay for the disk writes of the one before, so the order alternates.
-      for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
+      // A turn may pay for the disk writes of the one before, so the order alternates. Regions may
+      // still move after a fault, so the peer has its turn first.
+      const isReversed = step.kind === "fault" || round % 2 === 1;
+      for (const side of isReversed ? sides.toReversed() : sides) {
         const turn: Turn = { round, rounds, rows, seconds: plan.seconds };
         if (step.kind === "repeated" && round === 0)
           await step.run(side, { ...turn, seconds: plan.warmUp });

@@ -21,8 +21,8 @@ import type { LockInfo, RawCoprocessorRequest } from "../protocol/gen/kvrpcpb.ts
 export type { StoreMessage } from "../region/types.ts";
 
 /**
- * The cores of the store's machine, of late. `scarce`: none is idle, so the store can take no more
- * load. `unused`: some are idle, and the node could run a further store.
+ * The cores of the store's machine, of late. `scarce`: none is idle and the store waits for them,
+ * so it can take no more load. `unused`: some are idle, and the node could run a further store.
  */
 export type Cores = "scarce" | "unused";
 

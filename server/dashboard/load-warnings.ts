@@ -70,7 +70,7 @@ function describeOverload(
 }
 
 const describeUnusedCores = (store: number): string =>
-  `store ${store} is saturated, while other cores of its machine are idle. A store uses one core: restart its node with --stores auto`;
+  `store ${store} is saturated, while other cores of its machine are idle. A store uses one core: restart its tikv-server with --stores auto`;
 
 function describeHotspot(
   { catalog }: CallContext,

@@ -24,7 +24,8 @@ function readTimes(): Times {
   return { now: performance.now(), active, running, queued };
 }
 
-function readSchedstat(): readonly number[] {
+/** For how long this thread has run, and for how long it has waited for a processor. */
+export function readSchedstat(): readonly number[] {
   try {
     schedstat ??= openSync("/proc/thread-self/schedstat", "r");
     const length = readSync(schedstat, line, 0, line.length, 0);

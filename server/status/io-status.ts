@@ -2,7 +2,7 @@
 import { CAUSES, type IoCounts, type Measure, MEASURES } from "../../engine/storage/io-counts.ts";
 import type { Family } from "../../runtime/metrics/registry.ts";
 
-export const IO_METRICS: Readonly<Record<Measure, readonly [name: string, help: string]>> = {
+const IO_METRICS: Readonly<Record<Measure, readonly [name: string, help: string]>> = {
   readBytes: ["tikv_io_read_bytes_total", "Bytes read from the store's files"],
   reads: ["tikv_io_reads_total", "Reads of the store's files"],
   writtenBytes: ["tikv_io_written_bytes_total", "Bytes written to the store's files"],

@@ -17,7 +17,7 @@ export function checkCores(
   const needsCores =
     processor?.cores === "unused" && hasLasted(turn, processor.saturatedSinceMs) && !hasHotspot;
   if (needsCores && !turn.load.window.needsCores) {
-    const fields = { remedy: "a store uses one core: restart the node with --stores auto" };
+    const fields = { remedy: "a store uses one core: restart its tikv-server with --stores auto" };
     turn.effects.push({ type: "log", level: "warn", message: NEEDS_CORES, fields });
   }
   return needsCores;

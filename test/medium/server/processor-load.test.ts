@@ -14,9 +14,15 @@ test("waiting for a processor saturates a thread only if it has much work", () =
 });
 
 test("idle cores count only as far as the process may use them", () => {
-  const stateOf = (usable: number, idle: number, own: number, mayAddStores = true) => {
+  const stateOf = (usable: number, idle: number, own: number, mayAddStores = true, wait = 0.5) => {
     let now = 0;
-    const read = () => ({ now, idle: idle * now, own: own * now });
+    const read = () => ({
+      now,
+      idle: idle * now,
+      own: own * now,
+      running: now / 2,
+      queued: (wait * now) / 2,
+    });
     const cores = new IdleCores(mayAddStores, usable, read);
     assert.is(cores.state((now = 1000)), undefined, "the first window has not ended");
     return cores.state((now = 10_000));
@@ -24,6 +30,7 @@ test("idle cores count only as far as the process may use them", () => {
   assert.is(stateOf(8, 6.8, 1.2), "unused");
   assert.is(stateOf(8, 6.8, 1.2, false), undefined);
   assert.is(stateOf(2, 0.3, 0.4), "scarce");
+  assert.is(stateOf(8, 0, 0.4, true, 0.05), undefined, "other work yields to the store");
   assert.is(stateOf(1, 60, 1), "scarce", "a container on an idle machine");
   assert.is(stateOf(1, 0.45, 0.55), undefined, "a follower on a machine of its own");
   assert.is(stateOf(8, NaN, 1), undefined, "only Linux tells");
