@@ -86,7 +86,7 @@ export function staleRead(
     const { key, reader, writer, wasAbsent } = unseen;
     const [read, write, own] = [reader, writer, suspect].map((one) => versions.nameOf(one));
     const text = [
-      `Possible cause: ${own} relies on a read outside it, which its commit does not check:`,
+      `Possible cause: a read outside ${own} was out of date. That matters only if ${own} depends on it:`,
       `  ${read} ${wasAbsent ? "found no" : "read"} ${keyText(key)}, and ${write} wrote it before ${own} committed`,
     ];
     return { text: text.join("\n"), activities: [reader, writer, suspect] };

@@ -19,7 +19,6 @@ export interface RequestFault {
 export const CONDITIONS = {
   time: "",
   failure: "its call fails",
-  "quick failure": "its call fails, without the wait for its timeout",
   failures: "two of its calls have failed",
   read: "another call has read",
   write: "another call has written",

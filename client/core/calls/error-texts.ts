@@ -48,15 +48,7 @@ export function keyOfLostLock(text: string): Key | undefined {
  */
 export const OUTAGE_OUTLASTS_CALL =
   "the connection to the store was lost until the call's timeout (a fault of rutile chaos)";
-/** As `OUTAGE_OUTLASTS_CALL`, from `rutile/sim`. It fails only the calls that have less time. */
-export const outageOf = (ms: number): string =>
-  `the connection to the store is lost for ${ms} ms (a fault of rutile/sim)`;
-/** The duration of the outage that one of these two texts announces. */
-export function announcedOutageMs(text: string): number | undefined {
-  if (text === OUTAGE_OUTLASTS_CALL) return Infinity;
-  const ms = Number(/ for (\d+) ms /.exec(text)?.[1]);
-  return text === outageOf(ms) ? ms : undefined;
-}
+export const outlastsCall: Test = (text) => text === OUTAGE_OUTLASTS_CALL;
 
 // The texts of PD.
 export const isNotPdLeader: Test = (text) => /not? leader/.test(text);

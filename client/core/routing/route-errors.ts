@@ -7,7 +7,7 @@ import { isOverloadReason } from "../../../engine/protocol/overload.ts";
 import type { TikvReply } from "../../../engine/protocol/services.ts";
 import type { Backoff, BackoffClass } from "../calls/backoff.ts";
 import { finalFailure, isFinal, tooLargeFailure } from "../calls/call-errors.ts";
-import { announcedOutageMs } from "../calls/error-texts.ts";
+import { outlastsCall } from "../calls/error-texts.ts";
 import { causedBy, ClientError } from "../errors.ts";
 import type { LeaderSearches } from "./leader-searches.ts";
 import type { Answer, CallFailure } from "../ports.ts";
@@ -22,16 +22,6 @@ export function overloadOf(answer: Answer<TikvReply>): ServerIsBusy | undefined 
   const { regionError } = answer.reply.response as { readonly regionError?: RegionError };
   const busy = regionError?.serverIsBusy;
   return busy !== undefined && isOverloadReason(busy.reason) ? busy : undefined;
-}
-
-/**
- * Whether a call may fail at once, because an announced outage outlasts its timeout. In virtual
- * time, a call with a signal waits: the signal may end it first, and with another error.
- */
-function isOutlasted(backoff: Backoff, outageMs: number | undefined): boolean {
-  if (outageMs === undefined || backoff.leftMs >= outageMs) return false;
-  const callers = backoff.callers ?? [backoff];
-  return outageMs === Infinity || callers.every(({ signal }) => signal === undefined);
 }
 
 export class RouteErrors {
@@ -80,7 +70,7 @@ export class RouteErrors {
     }
     if (reason === "lost") backoff.sent.uncertain = true;
     const because = `${this.#nameOf(route)}: ${message}`;
-    if (isOutlasted(backoff, announcedOutageMs(message))) {
+    if (outlastsCall(message) && backoff.deadlineMs < Infinity) {
       backoff.noteFailure(because);
       backoff.giveUp();
     }

@@ -144,8 +144,7 @@ function portsOf(
         tellLost(world, name, to?.name ?? "nobody", request);
         if (callFaults(world).isEmbedded) callFaults(world).quietUntilUs = world.timeUs + QUIET_US;
       }
-      const message = interceptor?.process.outageText;
-      return answer.ok || message === undefined ? answer : { ...answer, message };
+      return answer;
     });
   return {
     transport: {

@@ -1,7 +1,7 @@
 import { runInThisContext } from "node:vm";
 import * as fc from "fast-check";
 import * as assert from "uvu/assert";
-import { ClientError, Coverage, simulate, simulateEachFault, type Simulation } from "rutile/sim";
+import { Coverage, simulate, simulateEachFault, type Simulation } from "rutile/sim";
 import { arbitraryScenario } from "rutile/sim/fast-check";
 import { decisionsOf } from "../../../sim/base/decisions/decisions.ts";
 import type { Target } from "../../../sim/frontends/proptest/calls/choices.ts";
@@ -53,36 +53,38 @@ test("a sweep gives a rare write in a busy transaction a chance many times as hi
   assert.ok(faults.rare > 80 && faults.rare > (10 * faults.usual) / 99, JSON.stringify(faults));
 });
 
-test("a quick failure has the error of a timeout, and spares a longer one or a signal", async () => {
-  const strike = {
-    type: "at_request",
-    client: "process 1",
-    site: "prewrite key",
-    number: 1,
-    request: "",
-    action: "cut",
-    moment: "answer",
-    until: "quick failure",
-  } as const;
-  const strikes = [{ name: "fault/cut", atUs: 0, lastsUs: 65_000_000, strike }];
-  const schedule = { drawn: [], strikes, fates: [], operations: [] };
-  const outcomeWith = async (timeoutMs?: number, abortMs?: number): Promise<unknown> => {
-    const body = async ({ txn, nowMs, heal }: Simulation): Promise<unknown> => {
-      const fromMs = nowMs();
-      const signal = abortMs === undefined ? undefined : AbortSignal.timeout(abortMs);
-      const error = await txn
-        .put("key", "x", { timeoutMs, signal })
-        .catch((thrown: unknown) => thrown);
-      const isQuick = nowMs() - fromMs < 1000;
-      await heal();
-      return [error instanceof ClientError && error.reason, isQuick, !!(await txn.get("key"))];
+type Deadline = (work: (signal?: AbortSignal) => Promise<void>) => Promise<void>;
+
+const LATE = new Error("the handler's deadline has passed");
+
+/** Each rejects with `LATE` after 2 s, which is long before any timeout of the client. */
+const DEADLINES: Readonly<Record<string, Deadline>> = {
+  timer: (work) =>
+    Promise.race([work(), new Promise<void>((_, reject) => setTimeout(reject, 2000, LATE))]),
+  async signal(work) {
+    const signal = AbortSignal.timeout(2000);
+    await work(signal).catch((error: unknown) => {
+      throw signal.aborted ? LATE : error;
+    });
+  },
+};
+
+for (const [name, withDeadline] of Object.entries(DEADLINES))
+  test(`no call of a sweep fails before the program's own ${name}`, async () => {
+    let late = 0;
+    const body = async ({ txn }: Simulation): Promise<void> => {
+      for (const key of "abcd")
+        await withDeadline((signal) =>
+          txn.transaction(async (t) => t.put(key, (await t.get(key)) ?? "x"), { signal }),
+        ).catch((error: unknown) => {
+          if (error !== LATE) throw error;
+          late += 1;
+        });
     };
-    return (await simulate(body, { ...SMALL, schedule, ambient: "simulate" })).value;
-  };
-  assert.equal(await outcomeWith(), ["undetermined", true, true]);
-  assert.equal(await outcomeWith(300_000), [false, false, true]);
-  assert.equal(await outcomeWith(undefined, 2000), ["undetermined", false, true]);
-});
+    for (let seed = 1; seed <= 12; seed++)
+      await simulate(body, { ...SMALL, seed, faults: ["call-failures"], ambient: "simulate" });
+    assert.ok(late >= 10, `${late} calls were late`);
+  });
 
 test("a pass names the lines that no fault could strike, and not their helper", async () => {
   const { coverage } = await simulateEachFault(

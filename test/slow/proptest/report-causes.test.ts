@@ -22,7 +22,7 @@ async function overbooked(book: (p: SimulatedProcess) => Promise<void>): Promise
 }
 
 const STALE = new RegExp(
-  String.raw`Possible cause: (T\d) relies on a read outside it.*\n` +
+  String.raw`Possible cause: a read outside (T\d) was out of date\. .* only if \1 depends on it:\n` +
     String.raw`  T\d found no \["seats"\] index \["byFlight","LH1","process \d"\], ` +
     String.raw`and T\d wrote it before \1 committed`,
 );

@@ -23,10 +23,7 @@ export class CallFaults {
   /** Whether the run has such faults, and whether they may begin now. */
   isEnabled = false;
   isOn = false;
-  /**
-   * Until then the locks that crashes and quick failures have left could make another call time
-   * out.
-   */
+  /** Until then the locks of crashed processes could make another call time out. */
   lockedUntilUs = 0;
   /** Until then the servers have work that only their timers start. */
   busyUntilUs = 0;

@@ -21,10 +21,6 @@ const BACKOFF_US = 3_000_000;
 export class Outage {
   isOver = false;
   readonly end: () => void;
-  /**
-   * Set if the client is told when the outage ends, so that a call that must fail does so at once.
-   */
-  readonly announcedUntilUs: number | undefined;
   /** The calls that must end first, because one of them has sent the request. */
   readonly #awaited: Set<OpenCall>;
   #failuresLeft: number;
@@ -40,7 +36,6 @@ export class Outage {
     const faults = callFaults(world);
     const { waits } = faults;
     this.#awaited = new Set([...open].filter(({ operation }) => operation !== "transaction"));
-    this.announcedUntilUs = strike.until === "quick failure" ? world.timeUs + lastsUs : undefined;
     this.#failuresLeft = strike.until === "failures" ? 2 : 1;
     const links = world.servers.flatMap(({ node }): Link[] => [
       [client.node, node],

@@ -2,7 +2,6 @@
  * Applies faults to one life of a process: it crashes, pauses, is cut off, or waits for a message.
  */
 import { inRange, type Key } from "../../../../engine/base/bytes.ts";
-import { outageOf } from "../../../../client/core/calls/error-texts.ts";
 import type { CallOptions } from "../../../../client/core/ports.ts";
 import { narrateNow } from "../../../base/trace/trace.ts";
 import { exemptHeartbeats } from "../../../checkers/heartbeats.ts";
@@ -52,14 +51,6 @@ export class ProcessFaults {
     return this.#outage?.isOver === false;
   }
 
-  /** What the client is told of a lost request in place of "no answer", if anything. */
-  get outageText(): string | undefined {
-    const untilUs = this.isCutOff ? this.#outage!.announcedUntilUs : undefined;
-    return untilUs === undefined
-      ? undefined
-      : outageOf(Math.floor((untilUs - this.#world.timeUs) / 1000));
-  }
-
   reconnect(): void {
     this.#outage?.end();
   }
@@ -92,8 +83,6 @@ export class ProcessFaults {
 
   cutOff(fault: AimedFault, onEnd?: () => void): void {
     this.#outage = new Outage(this.#world, this.#client, fault, this.open, onEnd);
-    // A whole timeout would have outlasted the locks that the call cannot remove.
-    if (fault.strike.until === "quick failure") this.#leaveLocks();
   }
 
   /** Resolves when the message may go on. Only a hold takes time. */
@@ -113,10 +102,6 @@ export class ProcessFaults {
   #crash({ lastsUs }: AimedFault): void {
     this.#client.guest?.crash?.(lastsUs);
     this.#faults.waits.begin(TAKEOVER_US);
-    this.#leaveLocks();
-  }
-
-  #leaveLocks(): void {
     const untilUs = this.#world.timeUs + this.#lockedUs;
     this.#faults.lockedUntilUs = Math.max(this.#faults.lockedUntilUs, untilUs);
   }

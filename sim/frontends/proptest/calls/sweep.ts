@@ -15,7 +15,7 @@ import { isLibraryWork, type Request } from "./requests.ts";
 interface Mix {
   readonly weights: Readonly<Partial<Record<CallFaultName, number>>>;
   /**
-   * Whether calls fail only at their timeouts, and the steady draws never rest. That lets leases
+   * Whether an outage may last for two calls, and the steady draws never rest. That lets leases
    * end, but leaves time for few faults in a test that heals after some seconds.
    */
   readonly isSlow: boolean;
@@ -172,7 +172,7 @@ function sweeping(
         .map((one) => [weightAt(line, target, one), one] as const),
     );
     line.faults.push(choice);
-    return faultOf(target, isSlow ? choice : quickened(choice), pick(random, choice.seconds));
+    return faultOf(target, choice, pick(random, choice.seconds));
   };
 }
 
@@ -181,6 +181,3 @@ function weightAt({ faults }: Visits, { request }: Target, choice: Choice): numb
   const isBlind = moment === "answer" && isWrite(request);
   return weight * (faults.includes(choice) ? 1 : NEW_FAULT) * (isBlind ? AT_ANSWER : 1);
 }
-
-const quickened = (choice: Choice): Choice =>
-  choice.until === "failure" ? { ...choice, until: "quick failure" } : choice;
