@@ -53,6 +53,17 @@ test("a sweep gives a rare write in a busy transaction a chance many times as hi
   assert.ok(faults.rare > 80 && faults.rare > (10 * faults.usual) / 99, JSON.stringify(faults));
 });
 
+test("a sweep seldom fails a read in a run's first minute, and often afterwards", () => {
+  const [early, late] = [1_000_000, 61_000_000].map((atUs) => {
+    const request = { kind: "read", keys: ["key"], source: 0 };
+    const target = { client: "process 1", request, atUs } as unknown as Target;
+    return Array.from({ length: 200 }, (_, seed) =>
+      withSweep(decisionsOf(String(seed)), ["call-failures"], () => undefined)(target),
+    ).filter((fault) => fault !== undefined).length;
+  });
+  assert.ok(early! < 15 && late! > 35, `${early} early and ${late} late`);
+});
+
 type Deadline = (work: (signal?: AbortSignal) => Promise<void>) => Promise<void>;
 
 const LATE = new Error("the handler's deadline has passed");

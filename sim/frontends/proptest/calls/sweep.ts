@@ -7,7 +7,7 @@
 import { baseOf, type Decisions, seededDraws } from "../../../base/decisions/decisions.ts";
 import { CERTAIN, chance, pick, pickWeighted, quickRandom } from "../../../base/random.ts";
 import type { CallFaultName } from "../faults.ts";
-import { isWrite } from "./catalog.ts";
+import { isRead, isWrite } from "./catalog.ts";
 import { type Choice, choicesOf, faultOf, type Target } from "./choices.ts";
 import { type Draw, weightOf } from "./draws.ts";
 import { isLibraryWork, type Request } from "./requests.ts";
@@ -72,6 +72,11 @@ const NEW_FAULT = 8;
 const AT_ANSWER = 2;
 /** A prewrite's faults leave no doubt if a commit request must follow. */
 const BEFORE_COMMIT = 0.3;
+/**
+ * From this time on, reads fail as often as writes. Earlier, their timeouts would keep a test that
+ * heals soon from its writes.
+ */
+const FAILING_READS_US = 60_000_000;
 /**
  * The chance that a run spares some of its processes, and that it spares one of them. A consumer
  * reaches its lines only if some producer gets through all of its own.
@@ -159,8 +164,10 @@ function sweeping(
       random,
       kinds.map((one) => [weights[one]!, one] as const),
     );
+    const isFailingRead =
+      name === "call-failures" && isRead(request) && target.atUs >= FAILING_READS_US;
     const weight =
-      weightOf(target, name) *
+      (isFailingRead ? 1 : weightOf(target, name)) *
       (request.needsCommit === true ? BEFORE_COMMIT : 1) *
       (name === "call-crashes" && !target.restarts ? finalCrash : 1);
     const share = Math.min(MAX_CHANCE, strength * due) * weight;
