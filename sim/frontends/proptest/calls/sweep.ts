@@ -7,7 +7,7 @@
 import { baseOf, type Decisions, seededDraws } from "../../../base/decisions/decisions.ts";
 import { CERTAIN, chance, pick, pickWeighted, quickRandom } from "../../../base/random.ts";
 import type { CallFaultName } from "../faults.ts";
-import { isWrite } from "./catalog.ts";
+import { isRead, isWrite } from "./catalog.ts";
 import { type Choice, choicesOf, faultOf, type Target } from "./choices.ts";
 import { type Draw, weightOf } from "./draws.ts";
 import { isLibraryWork, type Request } from "./requests.ts";
@@ -15,7 +15,7 @@ import { isLibraryWork, type Request } from "./requests.ts";
 interface Mix {
   readonly weights: Readonly<Partial<Record<CallFaultName, number>>>;
   /**
-   * Whether calls fail only at their timeouts, and the steady draws never rest. That lets leases
+   * Whether an outage may last for two calls, and the steady draws never rest. That lets leases
    * end, but leaves time for few faults in a test that heals after some seconds.
    */
   readonly isSlow: boolean;
@@ -72,6 +72,11 @@ const NEW_FAULT = 8;
 const AT_ANSWER = 2;
 /** A prewrite's faults leave no doubt if a commit request must follow. */
 const BEFORE_COMMIT = 0.3;
+/**
+ * From this time on, reads fail as often as writes. Earlier, their timeouts would keep a test that
+ * heals soon from its writes.
+ */
+const FAILING_READS_US = 60_000_000;
 /**
  * The chance that a run spares some of its processes, and that it spares one of them. A consumer
  * reaches its lines only if some producer gets through all of its own.
@@ -159,8 +164,10 @@ function sweeping(
       random,
       kinds.map((one) => [weights[one]!, one] as const),
     );
+    const isFailingRead =
+      name === "call-failures" && isRead(request) && target.atUs >= FAILING_READS_US;
     const weight =
-      weightOf(target, name) *
+      (isFailingRead ? 1 : weightOf(target, name)) *
       (request.needsCommit === true ? BEFORE_COMMIT : 1) *
       (name === "call-crashes" && !target.restarts ? finalCrash : 1);
     const share = Math.min(MAX_CHANCE, strength * due) * weight;
@@ -172,7 +179,7 @@ function sweeping(
         .map((one) => [weightAt(line, target, one), one] as const),
     );
     line.faults.push(choice);
-    return faultOf(target, isSlow ? choice : quickened(choice), pick(random, choice.seconds));
+    return faultOf(target, choice, pick(random, choice.seconds));
   };
 }
 
@@ -181,6 +188,3 @@ function weightAt({ faults }: Visits, { request }: Target, choice: Choice): numb
   const isBlind = moment === "answer" && isWrite(request);
   return weight * (faults.includes(choice) ? 1 : NEW_FAULT) * (isBlind ? AT_ANSWER : 1);
 }
-
-const quickened = (choice: Choice): Choice =>
-  choice.until === "failure" ? { ...choice, until: "quick failure" } : choice;
