@@ -44,6 +44,8 @@ test("a store becomes a node of two, whose supervisor restarts, reports and stop
     stores: 1,
     storesPerNode: 2,
     startsAlone: true,
+    // PD moves nothing to a store whose disk other files have nearly filled.
+    storeConfig: 'raftstore.capacity = "10GB"',
   });
   const [node] = cluster.stores as [(typeof cluster.stores)[number]];
   const connection = connectRaw([cluster.endpoints]);

@@ -73,7 +73,7 @@ test("a saturated store is offered one part for each store that could lead it", 
   const occupyCores = (model: Model): void => {
     for (const store of model.stores) {
       const { stats } = store;
-      store.stats = () => ({ ...stats!(), lacksIdleCore: true });
+      store.stats = () => ({ ...stats(), lacksIdleCore: true });
     }
   };
   assert.equal(partsWith(occupyCores), []);
