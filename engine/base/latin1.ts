@@ -18,7 +18,7 @@ declare const Buffer: { readonly prototype: Latin1 } | undefined;
 const LATIN1: Latin1 | undefined = typeof Buffer === "undefined" ? undefined : Buffer.prototype;
 
 /** Below this length a loop is faster. */
-const LEAST_BYTES: number = LATIN1 === undefined ? 2 ** 30 - 1 : 20;
+const LEAST_BYTES: number = LATIN1 === undefined ? 2 ** 30 - 1 : 40;
 /** V8 keeps arrays up to this length in its heap, and a native call would first move them out. */
 const HEAP_ARRAY_BYTES = 64;
 
