@@ -67,7 +67,7 @@ export const SITES: Readonly<Record<string, Site>> = {
     workload: keyWorkload(SMALL, [
       LOAD,
       SPLIT,
-      ...calls("round of GC", 1),
+      ...calls("GC's search of all regions for locks", 1),
       ...calls("get", 64),
       ...calls("transfer", 64),
       RESTART,

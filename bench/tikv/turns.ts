@@ -88,7 +88,9 @@ async function measure(step: AnyStep, side: AnySide, turn: Turn): Promise<Sample
   const startMs = performance.now();
   const { count, failed = 0, p99Ms, pauseMs } = await step.run(side, turn);
   const perSecond = (count * 1000) / (performance.now() - startMs);
-  if (count + failed === 0) return undefined;
+  if (count === 0 && failed > 0)
+    throw new Error(`${step.title}: all calls to ${side.system.name} failed`);
+  if (count === 0) return undefined;
   const calls = { perSecond, p99Ms, failedShare: failed / (count + failed) };
   if (step.kind === "fault") return { ...calls, pauseMs };
   let [storesAfter, pdsAfter] = [readTimes(stores), readTimes(pds)];

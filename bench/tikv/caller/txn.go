@@ -6,6 +6,7 @@ import (
 
 	"github.com/tikv/client-go/v2/kv"
 	"github.com/tikv/client-go/v2/oracle"
+	"github.com/tikv/client-go/v2/tikv"
 	"github.com/tikv/client-go/v2/txnkv"
 )
 
@@ -56,8 +57,10 @@ func txnCalls(pd []string, data *rows) map[string]call {
 			}
 			return nil
 		},
-		"round of GC": func() error {
-			_, err := client.GC(ctx, oracle.GoTimeToTS(time.Now().Add(-10*time.Minute)))
+		"GC's search of all regions for locks": func() error {
+			resolver := tikv.NewRegionLockResolver("bench", client.KVStore)
+			safePoint := oracle.GoTimeToTS(time.Now().Add(-10 * time.Minute))
+			_, err := tikv.ResolveLocksForRange(ctx, resolver, safePoint, nil, nil, tikv.NewGcResolveLockMaxBackoffer, tikv.GCScanLockLimit)
 			return err
 		},
 		"load": func() error { check(load()); return nil },
