@@ -23,10 +23,13 @@ export const firstLineOf = (error: SimulationError): string =>
 export const isSameFailure = (one: SimulationError, other: SimulationError | undefined): boolean =>
   other !== undefined && withoutIds(firstLineOf(one)) === withoutIds(firstLineOf(other));
 
-/** Whether two runs had the same events at the same times, whatever their keys were. */
+/**
+ * Whether two runs had the same events at the same times, whatever their keys were. An event's line
+ * begins with its time and kind, and a line below it with an operation, which its key may follow.
+ */
 export function hasSameEvents(one: SimulationError, other: SimulationError): boolean {
   const timesOf = (error: SimulationError): string =>
-    origins.get(error)!.failed.log.replaceAll(/^( *\S+ +\S+).*/gm, "$1");
+    origins.get(error)!.failed.log.replaceAll(/^( *(?:\d\S* +)?\S+).*/gm, "$1");
   return timesOf(one) === timesOf(other);
 }
 
