@@ -23,14 +23,22 @@ export const firstLineOf = (error: SimulationError): string =>
 export const isSameFailure = (one: SimulationError, other: SimulationError | undefined): boolean =>
   other !== undefined && withoutIds(firstLineOf(one)) === withoutIds(firstLineOf(other));
 
-/**
- * Whether two runs had the same events at the same times, whatever their keys were. An event's line
- * begins with its time and kind, and a line below it with an operation, which its key may follow.
- */
+/** Other keys can shift the events of a run by so much. */
+const SHIFT_SECONDS = 0.005;
+
+/** Whether two runs had the same events at about the same times, whatever their keys were. */
 export function hasSameEvents(one: SimulationError, other: SimulationError): boolean {
-  const timesOf = (error: SimulationError): string =>
-    origins.get(error)!.failed.log.replaceAll(/^( *(?:\d\S* +)?\S+).*/gm, "$1");
-  return timesOf(one) === timesOf(other);
+  const eventsOf = (error: SimulationError): RegExpExecArray[] => [
+    ...origins.get(error)!.failed.log.matchAll(/^ *([\d.]+)s +(\S+)/gm),
+  ];
+  const [these, those] = [eventsOf(one), eventsOf(other)];
+  return (
+    these.length === those.length &&
+    these.every(
+      ([, time, kind], i) =>
+        kind === those[i]![2] && Math.abs(Number(time) - Number(those[i]![1])) <= SHIFT_SECONDS,
+    )
+  );
 }
 
 /** Runs the program of a failure once more, and ignores the outcome. */
