@@ -85,9 +85,12 @@ with_timeout() {
 }
 
 # Ends the running steps. Ctrl-C does not reach them, because each has its own process group.
+# It repeats the signal, because a step may be just starting. In a trap, `wait` can return too early.
 end_steps() {
-  kill $(cat "$work"/*.pid 2>/dev/null) 2>/dev/null
-  wait
+  while [[ -n $(jobs -pr) ]]; do
+    kill $(cat "$work"/*.pid 2>/dev/null) 2>/dev/null
+    sleep 0.1
+  done
 }
 
 # Whether a skip may have this reason: it is a line of allowed-skips, and its variable is not set.
