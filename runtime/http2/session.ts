@@ -40,6 +40,13 @@ const PING_AFTER_SECONDS = 10;
 const SILENT_SECONDS = 30;
 const STALLED_SECONDS = 5;
 const GOAWAY_WITHIN_MS = 1000;
+/**
+ * The payload with which Go's gRPC measures a connection's bandwidth. Its client sends such a ping
+ * for each reply unless one is unanswered, which doubles the system calls for a timestamp. A later
+ * answer only makes it choose a larger window.
+ */
+const BANDWIDTH_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
+const BANDWIDTH_PING_DELAY_MS = 100;
 /** A dynamic table size update to 0: the encoder uses no table (RFC 7541, section 4.2). */
 const TABLE_SIZE_UPDATE = Buffer.of(0x20);
 
@@ -66,6 +73,7 @@ export class ServerSession implements Connection {
   #preface = 0;
   #hasSettings = false;
   #owesTableSize = false;
+  #owesPing = false;
   #lastStream = 0;
   /** Frames of streams up to this one may have crossed our RST_STREAM, and are ignored. */
   #lastReset = 0;
@@ -248,7 +256,17 @@ export class ServerSession implements Connection {
     if (type === frames.RST_STREAM) return this.#onReset(frame);
     if ((flags & frames.ACK) !== 0) return;
     if (type === frames.SETTINGS) this.#onSettings(payload);
-    else if (type === frames.PING) this.#send(frames.PING, frames.ACK, 0, payload);
+    else if (type === frames.PING) this.#onPing(payload);
+  }
+
+  #onPing(payload: Buffer): void {
+    if (this.#owesPing || !payload.equals(BANDWIDTH_PING))
+      return this.#send(frames.PING, frames.ACK, 0, payload);
+    this.#owesPing = true;
+    setTimeout(() => {
+      this.#owesPing = false;
+      if (!this.#gone) this.#send(frames.PING, frames.ACK, 0, BANDWIDTH_PING);
+    }, BANDWIDTH_PING_DELAY_MS).unref();
   }
 
   #onData(frame: Frame): void {

@@ -244,6 +244,19 @@ test("unknown frames and settings are ignored, and a ping is answered with its b
     assert.is((await connection.answer(1)).text, "AFTER");
   }));
 
+test("a ping that measures the bandwidth is answered after later ones", () =>
+  withConnection(async (connection) => {
+    const [measuring, other] = [Buffer.of(2, 4, 16, 16, 9, 14, 7, 7), Buffer.from("12345678")];
+    connection.open(...[measuring, other].map((ping) => frames.frameOf(frames.PING, 0, 0, ping)));
+    const answered: Buffer[] = [];
+    await connection.until(({ type, flags, payload }) => {
+      if (type !== frames.PING || flags !== frames.ACK) return false;
+      if (!answered.some((known) => known.equals(payload))) answered.push(payload);
+      return answered.length === 2;
+    });
+    assert.equal(answered, [other, measuring]);
+  }));
+
 test("no bytes behind the preface harm the server", async () => {
   const server = await startEchoServer();
   try {
