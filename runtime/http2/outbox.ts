@@ -6,6 +6,7 @@ import type { Socket } from "node:net";
 import { ByteQueue } from "../byte-queue.ts";
 import { inMicrotask } from "../microtask.ts";
 import { DATA, FRAME_HEADER_BYTES, writeFrameHeader } from "./frames.ts";
+import { returnSendBuffer } from "./send-buffers.ts";
 
 /** Shared by the connections of a server. */
 export interface SendBudget {
@@ -31,6 +32,8 @@ export class Outbox {
   readonly #written: () => void;
   readonly #frames = new ByteQueue(SLAB_BYTES);
   #queuedBytes = 0;
+  /** The send buffers whose last bytes are among the queued frames. */
+  #spent: Buffer[] | undefined;
   #closed = false;
 
   constructor(socket: Socket, budget: SendBudget, written: () => void) {
@@ -84,6 +87,11 @@ export class Outbox {
     this.#frames.keep(payload);
   }
 
+  /** Returns a send buffer once the frames that were queued in this turn have been written. */
+  returnWhenWritten(buffer: Buffer): void {
+    (this.#spent ??= []).push(buffer);
+  }
+
   /** Copies `payload`. */
   frame(type: number, flags: number, stream: number, payload: Uint8Array): void {
     const at = this.reserve(FRAME_HEADER_BYTES + payload.length);
@@ -95,8 +103,11 @@ export class Outbox {
     const bytes = this.#queuedBytes;
     if (bytes === 0) return;
     this.#queuedBytes = 0;
+    const spent = this.#spent;
+    this.#spent = undefined;
     if (!this.#socket.writable) return void this.#frames.take();
     this.#frames.writeTo(this.#socket, () => {
+      if (!this.#socket.destroyed) spent?.forEach(returnSendBuffer);
       this.framedBytes -= bytes;
       this.count(-bytes);
       if (!this.#closed) this.#written();

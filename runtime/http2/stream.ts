@@ -5,6 +5,7 @@
 import type { Headers } from "./hpack.ts";
 import * as frames from "./frames.ts";
 import { KEPT_PAYLOAD_BYTES, type Outbox } from "./outbox.ts";
+import { SEND_BUFFER_BYTES, takeSendBuffer } from "./send-buffers.ts";
 import type { Client } from "../network/tls.ts";
 
 /** Receives the client's events on a stream. */
@@ -70,6 +71,8 @@ export class ServerStream {
   #expectedBytes: number | undefined;
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
+  /** The send buffers of `#waiting`, in its order. Each holds one of its entries. */
+  #sendBuffers: Buffer[] | undefined;
   #tail: Tail | undefined;
   #flushed: (() => void) | undefined;
 
@@ -91,18 +94,28 @@ export class ServerStream {
   /** Keeps `bytes`. */
   write(bytes: Uint8Array): void {
     if (this.localEnded || this.#tail !== undefined) return;
-    this.#waiting.push(bytes);
-    this.#waitingBytes += bytes.length;
-    this.connection.outbox.count(bytes.length);
+    this.#queue(bytes);
     this.flush();
   }
 
   /** Borrows `bytes`. */
   writeCopy(bytes: Uint8Array): void {
-    if (bytes.length >= KEPT_PAYLOAD_BYTES) return this.write(Buffer.from(bytes));
-    this.write(bytes);
-    const rest = this.#waiting.pop();
-    if (rest !== undefined) this.#waiting.push(Buffer.from(rest));
+    if (this.localEnded || this.#tail !== undefined) return;
+    let rest = bytes;
+    // A send buffer is at least half full, so that the limits on unsent bytes also bound memory.
+    while (2 * rest.length >= SEND_BUFFER_BYTES) {
+      const buffer = takeSendBuffer();
+      const part = rest.subarray(0, SEND_BUFFER_BYTES);
+      buffer.set(part);
+      (this.#sendBuffers ??= []).push(buffer);
+      this.#queue(buffer.subarray(0, part.length));
+      rest = rest.subarray(part.length);
+    }
+    if (rest.length === 0) return this.flush();
+    if (rest.length >= KEPT_PAYLOAD_BYTES) return this.write(Buffer.from(rest));
+    this.write(rest);
+    const unsent = this.#waiting.pop();
+    if (unsent !== undefined) this.#waiting.push(Buffer.from(unsent));
   }
 
   /** Ends the stream with trailers behind all data; or with headers alone, if none were sent. */
@@ -211,12 +224,22 @@ export class ServerStream {
     this.connection.outbox.frame(frames.HEADERS, flags, this.id, payload);
   }
 
+  #queue(bytes: Uint8Array): void {
+    this.#waiting.push(bytes);
+    this.#waitingBytes += bytes.length;
+    this.connection.outbox.count(bytes.length);
+  }
+
   /** Takes at most `room` bytes from the head of the queue. */
   #take(room: number): Uint8Array {
     const first = this.#waiting[0]!;
     const piece = first.length <= room ? first : first.subarray(0, room);
-    if (piece.length === first.length) this.#waiting.shift();
-    else this.#waiting[0] = first.subarray(room);
+    if (piece.length < first.length) this.#waiting[0] = first.subarray(room);
+    else {
+      this.#waiting.shift();
+      if (this.#sendBuffers?.length && this.#sendBuffers[0]!.buffer === first.buffer)
+        this.connection.outbox.returnWhenWritten(this.#sendBuffers.shift()!);
+    }
     this.#waitingBytes -= piece.length;
     this.connection.outbox.count(-piece.length);
     return piece;
@@ -236,6 +259,7 @@ export class ServerStream {
     this.connection.outbox.count(-this.#waitingBytes);
     this.#waiting = [];
     this.#waitingBytes = 0;
+    this.#sendBuffers = undefined;
     this.#tail = undefined;
   }
 }

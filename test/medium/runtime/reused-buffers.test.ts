@@ -1,7 +1,7 @@
 /** Nothing may keep a view of a buffer that is reused, so these tests overwrite it each time. */
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { connect } from "node:net";
+import { connect, type Socket } from "node:net";
 import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { DataFile } from "../../../engine/protocol/gen/kvrpcpb.ts";
@@ -12,6 +12,8 @@ import { MessageReader } from "../../../runtime/grpc/frame.ts";
 import * as frames from "../../../runtime/http2/frames.ts";
 import { HeaderBlocks } from "../../../runtime/http2/header-blocks.ts";
 import { encodeHeaders } from "../../../runtime/http2/hpack.ts";
+import { Outbox } from "../../../runtime/http2/outbox.ts";
+import { type Connection, ServerStream } from "../../../runtime/http2/stream.ts";
 import { listen, PEER_MAGIC } from "../../../runtime/network/demux.ts";
 import { FrameSplitter } from "../../../runtime/network/frame.ts";
 import { readBorrowed } from "../../../runtime/network/socket-reads.ts";
@@ -99,6 +101,63 @@ test("a message in buffers has the same bytes, and no copy of its large fields",
   );
   const slice = DataFile.make({ buffers: [SOURCE.subarray(0, MAX_BYTES)] });
   assert.not(Array.isArray(writer.viewOrBuffers(DataFile, slice)));
+});
+
+/** A stream whose socket reads what it was given only when `complete` is called. */
+function slowStream() {
+  const writes: (readonly [Buffer, (() => void) | undefined])[] = [];
+  const wire: Buffer[] = [];
+  const socket = {
+    writable: true,
+    cork() {},
+    uncork() {},
+    write: (chunk: Buffer, done?: () => void) => writes.push([chunk, done]),
+  };
+  const budget = { limitBytes: Infinity, usedBytes: 0 };
+  const outbox = new Outbox(socket as unknown as Socket, budget, () => undefined);
+  const connection = { outbox, sendable: 1 << 14, sent() {}, blocked() {} };
+  const stream = new ServerStream(connection as unknown as Connection, 1, {}, 0);
+  const complete = (count: number): void => {
+    outbox.flush();
+    for (const [chunk, done] of writes.splice(0, count)) {
+      wire.push(Buffer.from(chunk));
+      done?.();
+    }
+  };
+  const received = (): Buffer => {
+    const reader = new frames.FrameReader();
+    reader.push(Buffer.concat(wire));
+    const payloads: Buffer[] = [];
+    for (let frame = reader.next(); typeof frame === "object"; frame = reader.next())
+      payloads.push(frame.payload);
+    return Buffer.concat(payloads);
+  };
+  const open = (bytes: number): void => {
+    stream.window += bytes;
+    stream.flush();
+  };
+  return { stream, open, complete, received, sent: [] as Buffer[] };
+}
+
+test("a send buffer is not reused before its socket has written it", async () => {
+  const step = fc.tuple(fc.nat(1), fc.nat(200_000), fc.nat(200_000), fc.nat(30));
+  await fc.assert(
+    fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
+      const clients = [slowStream(), slowStream()];
+      for (const [i, [which, size, window, completions]] of steps.entries()) {
+        const { stream, open, complete, sent } = clients[which]!;
+        sent.push(SOURCE.subarray(i, i + size));
+        lend(Buffer.from(sent.at(-1)!), [], (bytes) => stream.writeCopy(bytes));
+        open(window);
+        complete(completions);
+      }
+      for (const { open, complete, received, sent } of clients) {
+        open(1 << 30);
+        complete(Infinity);
+        assert.ok(received().equals(Buffer.concat(sent)));
+      }
+    }),
+  );
 });
 
 test("a frame of the log has nothing of the one before it", async () => {
