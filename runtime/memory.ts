@@ -151,7 +151,7 @@ export function heapGrowthPercent(limitBytes: number, heapBytes: number): number
  * take half of what the limit leaves.
  */
 export function countedGrowthPercent(limitBytes: number, usedBytes: number): number {
-  const affordable = Math.max((limitBytes - IN_FLIGHT_BYTES - usedBytes) / 2, LEAST_GARBAGE_BYTES);
+  const affordable = Math.max((limitBytes - usedBytes) / 2, LEAST_GARBAGE_BYTES);
   const garbageBytes = Math.min(affordable, Math.max(AMPLE_COUNTED_BYTES, usedBytes / 2));
   return clamp((100 * garbageBytes) / usedBytes, MIN_COUNTED_GROWTH, MAX_GROWTH);
 }
