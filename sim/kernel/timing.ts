@@ -19,7 +19,7 @@ const REPLICA_US = 10;
 const WRITTEN_BYTES_PER_US = 200;
 const SSD_READ_US = 100;
 /** Reads are asynchronous, change between both paths, or block. */
-const PAGE_CACHE_PERCENTS = [0, 0, 60, 100];
+const PAGE_CACHE_PERCENTS = [0, 0, 30, 100];
 
 export function drawTiming(decisions: Decisions, isUsual: boolean): Timing {
   const setting = (name: keyof Timing, usual: number, others: readonly number[]): number => {

@@ -3,10 +3,15 @@
  * in a few microseconds, which is less than it costs to suspend a request.
  */
 
-/** Above this mean latency of blocking reads, reads become asynchronous. */
-const SLOW_US = 50;
+/**
+ * Above this mean latency of blocking reads, reads become asynchronous. That costs about as much
+ * processor time for each of them, also for those that the page cache answers.
+ */
+const SLOW_US = 80;
+/** A probe begins with this mean. A read of a millisecond ends it, but not one of a fast SSD. */
+const PROBE_US = 62;
 /** The mean is taken over about this many reads. */
-const WINDOW = 64;
+const WINDOW = 48;
 /** A read counts at most this much, because the thread may have been preempted during it. */
 const LONGEST_US = 1000;
 /** Copying from the page cache is no latency. */
@@ -32,7 +37,7 @@ export class ReadLatency {
   observeBlocking(us: number, bytes: number): void {
     const latencyUs = Math.min(Math.max(us - bytes / COPIED_BYTES_PER_US, 0), LONGEST_US);
     this.#meanUs += (latencyUs - this.#meanUs) / WINDOW;
-    if (this.#meanUs < SLOW_US / 4) this.#probeReads = FIRST_PROBE_READS;
+    if (this.#meanUs < SLOW_US / 2) this.#probeReads = FIRST_PROBE_READS;
     if (this.#meanUs <= SLOW_US || this.isSlow) return;
     this.isSlow = true;
     this.#untilProbe = this.#probeReads;
@@ -41,13 +46,13 @@ export class ReadLatency {
 
   /**
    * An asynchronous read has taken at least `us`. A busy driver cannot measure more than that, so
-   * only a probe ends the slow mode: reads block again, and the first slow one ends the probe.
+   * only a probe ends the slow mode: reads block again until their mean is too high.
    */
   observeAsync(us: number): void {
     if (!this.isSlow) return;
     this.#untilProbe -= us > SLOW_ASYNC_US ? SLOW_READ_WEIGHT : 1;
     if (this.#untilProbe > 0) return;
     this.isSlow = false;
-    this.#meanUs = SLOW_US;
+    this.#meanUs = PROBE_US;
   }
 }

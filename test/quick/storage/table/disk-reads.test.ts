@@ -167,6 +167,15 @@ test("reads block on a fast disk, hardly ever on a slow one, and again when it r
   assert.is(blockingOf(latency, 1000, 5), 1000);
 });
 
+test("reads block again on a fast SSD, although the first one of each probe misses the page cache", () => {
+  const { latency } = slowReads();
+  while (latency.isSlow) latency.observeAsync(200);
+  for (const us of [400, ...Array.from({ length: 1000 }, (_, i) => (i % 2 === 0 ? 120 : 5))]) {
+    latency.observeBlocking(us, 4096);
+    assert.not(latency.isSlow);
+  }
+});
+
 test("a step does not repeat a read that has failed slowly, but the next step does", () => {
   const failure = { ok: false, reason: "io_error" } as const;
   const disk = readerOf(new SimulatedDisk(), () => failure);
