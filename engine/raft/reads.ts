@@ -28,7 +28,7 @@ export const noReads = (nextNumber: Ticket): Reads =>
 
 /**
  * The only constructor of `Reads`, to keep one shape
- * (`docs/design/architecture.md#the-persistent-btree`).
+ * (`docs/design/architecture.md#object-shapes`).
  */
 const readsOf = (
   round: number,

@@ -133,7 +133,7 @@ export const withPeers = (catalog: Catalog, peers: readonly MemberPeer[]): Catal
   shaped({ ...catalog, peers });
 
 /**
- * The same catalog in the one shape of all (`docs/design/architecture.md#the-persistent-btree`).
+ * The same catalog in the one shape of all (`docs/design/architecture.md#object-shapes`).
  */
 const shaped = (catalog: Catalog): Catalog => ({
   level: catalog.level,

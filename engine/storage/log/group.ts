@@ -65,7 +65,7 @@ const NOTHING_TRUNCATED: Truncated = { index: LogIndex(0), term: Term(0) };
 
 /**
  * Copies the group with a fixed field order, for one V8 shape
- * (docs/design/architecture.md#the-persistent-btree).
+ * (docs/design/architecture.md#object-shapes).
  */
 const shaped = (group: GroupLog): GroupLog => ({
   region: group.region,

@@ -257,7 +257,7 @@ const IDLE: Flush = Object.freeze({ type: "idle" });
 
 /**
  * Copies the state with its fields in a fixed order. V8 then gives all states one hidden class,
- * which keeps the access to their fields fast (docs/design/architecture.md#the-persistent-btree).
+ * which keeps the access to their fields fast (docs/design/architecture.md#object-shapes).
  */
 export const shaped = (tree: TreeState): TreeState => ({
   version: tree.version,

@@ -101,7 +101,7 @@ export interface RegionScan {
 
 /**
  * A copy with the same hidden class as all others
- * (`docs/design/architecture.md#the-persistent-btree`).
+ * (`docs/design/architecture.md#object-shapes`).
  */
 export const shaped = (gc: GcState): GcState => ({
   safePoint: gc.safePoint,
