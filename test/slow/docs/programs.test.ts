@@ -85,10 +85,6 @@ test("each program of the client's pages prints what it says on a cluster, and e
 test("each program passes strict TypeScript, and prints what its comments say", async () => {
   const programs = await compile(PAGES, []);
   for (const { name, text, folder } of programs) {
-    if (text.includes('"node:test"')) {
-      await passesInAllModes(name, folder);
-      continue;
-    }
     const outcome = await runNode(folder, ["example.js"]);
     assert.equal(outcome, { status: 0, output: promisedBy(text).join("\n") }, name);
     const isOnCluster = /expireInMs|tracingChannel/.test(text);
@@ -96,15 +92,6 @@ test("each program passes strict TypeScript, and prints what its comments say", 
       await printsInOtherModes(name, folder, outcome.output, isOnCluster);
   }
 });
-
-/** A test file with a test in memory, one on the cluster at `PD`, and a simulated one. */
-async function passesInAllModes(name: string, folder: string): Promise<void> {
-  const cluster = await startSmallCluster();
-  const args = ["--test-reporter=tap", "example.js"];
-  const run = runNode(folder, args, { PD: cluster.pd });
-  const { status, output } = await run.finally(() => cluster.stop());
-  assert.ok(status === 0 && /^# pass 3$/m.test(output), `${name}: ${output}`);
-}
 
 /** Runs a compiled program that opens an embedded database simulated, and perhaps on a cluster. */
 async function printsInOtherModes(
