@@ -92,7 +92,8 @@ export class Omissions {
         .join(" or ");
     const [scans, slow] = [named(this.#forScans), named(this.#forDeadline)];
     const lines = [
-      scans && `  Calls got no ${scans} if their client's scans could fail afterwards.`,
+      scans &&
+        `  Some calls got no ${scans}, because a defect of their client makes its scans fail afterwards. To inject such a fault anyway, name it alone in --faults.`,
       slow &&
         `  Calls with a short deadline, down to ${Math.round(this.#shortestMs)} ms, got no ${slow}.`,
       this.#hasLongRawKeys

@@ -26,6 +26,7 @@ const META_STORAGE_GET = "/meta_storagepb.MetaStorage/Get";
 /** Where PD's Go client looks for the addresses of PD's microservices. */
 const DISCOVERY_PREFIX = /^\/ms\/\d+\//;
 const DEFAULT_KEYSPACE_ID = 0;
+const ADD_USER = "an administrator can add the user with rutile ctl user add NAME ROLE";
 
 /** `request` is the decoded message of the method at `path`. */
 export function authorize(rights: Rights, path: string, request: unknown): Verdict {
@@ -63,7 +64,8 @@ export function checkCaller(rights: Rights, needed: CallerClass | undefined): Re
   if (needed === "anyone" || kind === "node") return undefined;
   if (needed === "node") return lacks(rights, "the certificate of a node");
   if (kind === "undecided") return { type: "undecided" };
-  if (kind === "unknown") return lacks(rights, "an entry in the access policy");
+  if (kind === "unknown")
+    return { ...lacks(rights, "an entry in the access policy"), hint: ADD_USER };
   return kind === "admin" || needed === "user"
     ? undefined
     : lacks(rights, `the role ${ADMIN_ROLE}`);

@@ -82,7 +82,7 @@ export function replicaApplied(world: World, applied: Applied): void {
   }
   if (other.store === applied.store) return;
   if (replicas.compared > world.events * KEYS_PER_EVENT)
-    return skipped(world, "equal replicas", "the budget of keys is used up");
+    return skipped(world, "equal replicas", "left to the final comparison, to save time");
   compareReplicas(world, other, applied);
 }
 

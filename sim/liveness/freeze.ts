@@ -87,7 +87,11 @@ function leave(world: World, machine: Machine, permanentFault: PermanentFault): 
   if (machine.status === "down") machine.incarnation += 1;
   // The log of a deployment has said why a server is gone.
   if (absences(world).has(machine)) return;
-  narrateNow(world, "phase", `${machine.name} is not healed: ${stateOf(world, machine)}`);
+  narrateNow(
+    world,
+    "phase",
+    `the final checks leave out ${machine.name}, ${stateOf(world, machine)}`,
+  );
 }
 
 /**
@@ -128,7 +132,7 @@ function frozenLinks(world: World, leftOut: LeftOut): readonly Link[] {
   return links;
 }
 
-/** Describes the machine's faults. */
+/** Describes the machine's faults, in a clause that follows its name. */
 function stateOf(world: World, machine: Machine): string {
   const { status, disk, clock } = machine;
   const { slowdown, sticking } = disk.model;
@@ -140,5 +144,5 @@ function stateOf(world: World, machine: Machine): string {
     sticking > 0 ? "its disk is stuck now and then" : "",
     Math.abs(drift) > 100 ? `its clocks are wrong by ${drift / 10_000} %` : "",
   ].filter((word) => word !== "");
-  return words.length > 0 ? words.join(", ") : "nothing is wrong with it";
+  return words.length > 0 ? `whose faults stay: ${words.join(", ")}` : "although it has no fault";
 }

@@ -94,11 +94,21 @@ export async function change(body: ChangeJson, flags: PermissionFlags): Promise<
   print(flags, { revision, unconfirmed_stores: behind, stores_not_enforcing: open }, () => [
     `saved; in force on ${plural(count, "store")}`,
   ]);
-  if (open.length > 0) note(flags, `stores that do not enforce permissions: ${open.join(", ")}`);
+  if (open.length > 0)
+    note(
+      flags,
+      `permissions are not enforced on ${storesText(open)}: set security.permissions.mode = "enforce" there, and restart`,
+    );
   if (behind.length === 0) return;
-  note(flags, `stores that have not confirmed the change: ${behind.join(", ")}`);
+  note(
+    flags,
+    `the change is not confirmed on ${storesText(behind)} yet: rutile ctl health shows a store that is down or cut off, and rutile ctl permissions shows when it has the change`,
+  );
   process.exitCode = EXIT.negative;
 }
+
+const storesText = (ids: readonly number[]): string =>
+  `${ids.length === 1 ? "the store with id" : "the stores with ids"} ${ids.join(", ")}`;
 
 const isBehind = ({ mode, revision = 0 }: Stores[number], wanted: number): boolean =>
   mode !== "off" && revision < wanted;

@@ -84,7 +84,7 @@ test("the summary says what the seeds have left out", async () => {
   };
   assert.match(
     await said("rust", "shop/order/1", 2000),
-    /^ {2}Calls got no split or merge or move if.*$/,
+    /^ {2}Some calls got no split or merge or move, because .* name it alone in --faults\.$/,
   );
   assert.match(
     await said("java", "k", 200),

@@ -5,6 +5,7 @@ import { authorize } from "../../../engine/access/authorize.ts";
 import { METHOD_CLASSES } from "../../../engine/access/methods.ts";
 import { applyChange, EMPTY_POLICY } from "../../../engine/access/policy.ts";
 import { callerOf, hasShrunk, type Rights, rightsOf } from "../../../engine/access/rights.ts";
+import { statusOf } from "../../../engine/access/verdict.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { encodeKey } from "../../../engine/mvcc/keys.ts";
 import {
@@ -261,6 +262,15 @@ test("changes of the policy keep it consistent and bounded", () => {
   const full = { ...EMPTY_POLICY, roles: [{ name: "r", grants: Array<Grant>(1024).fill(large) }] };
   assert.match(applyChange(full, AccessChange.make(user)) as string, "would exceed");
   assert.type(applyChange(full, AccessChange.make({ action: REMOVE_ROLE, name: "r" })), "object");
+});
+
+test("the refusal of an unknown user names the command that adds one", () => {
+  const stranger = rightsOf(NAMES, EMPTY_POLICY, "app");
+  const verdict = authorize(stranger, PD_SERVICE.methods.GetRegion.path, {});
+  assert.is(
+    verdict.type === "denied" && statusOf(verdict).message,
+    'permission denied: user "app" lacks an entry in the access policy; an administrator can add the user with rutile ctl user add NAME ROLE',
+  );
 });
 
 test.run();

@@ -226,6 +226,8 @@ for (const permanentFault of ["down", "still", "cut off", "mute", "deaf", "slow 
     const others = world.servers.filter((machine) => !leftOut.has(machine));
     const status = { down: "down", still: "paused" }[permanentFault as string] ?? "up";
     assert.is(leader.status, status, "it stays as it was left");
+    const told = `the final checks leave out ${leader.name}, whose faults stay: `;
+    assert.ok(world.trace.lines.some(({ text }) => text.startsWith(told)));
     if (status === "up") assert.is(leader.incarnation, incarnation);
     for (const machine of [leader, driver]) {
       const [out, into] = [
