@@ -74,6 +74,7 @@ export class Declaration {
         versionOf,
         checkKey: (record) => void this.keyOf(record),
         decode: (key, bytes, from) => values.decode(key, bytes, from),
+        decodeReplaced: (key, bytes) => values.decodeReplaced(key, bytes),
         isOld: (key, bytes) => values.isOld(key, bytes),
         ...encodersOf(prefix, declared, version, values),
       },

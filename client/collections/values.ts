@@ -51,8 +51,7 @@ export function encodersOf(
   // An application's codec may change its bytes before they are written.
   const owned = (bytes: Uint8Array): Uint8Array => (isFormat ? bytes : new Uint8Array(bytes));
   function encodeForPut(record: Key, value: unknown): EncodedRecord {
-    const key = keyToBytes(record);
-    const encoded = values.encode(key, value, undefined);
+    const encoded = values.encode(record, value, undefined);
     const { complete } = encoded;
     if (isFormat && encodeOlder === undefined) return encoded;
     const bytes = owned(encoded.bytes);
@@ -60,11 +59,11 @@ export function encodersOf(
       bytes,
       complete:
         complete &&
-        ((old, t) => {
-          const whole = complete(old, t);
+        ((...replaced) => {
+          const whole = complete(...replaced);
           if (whole === encoded.bytes) return bytes;
           if (encodeOlder === undefined) return owned(whole);
-          throw keyMisuse(key, `cannot be given this value: ${NO_PLACE}`);
+          throw keyMisuse(keyToBytes(record), `cannot be given this value: ${NO_PLACE}`);
         }),
     };
   }

@@ -2,7 +2,7 @@
 import { type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { isAbsent, isObject, misuse } from "../core/arguments.ts";
 import { keyMisuse } from "../core/collections/errors.ts";
-import type { EncodedRecord } from "../core/collections/schema.ts";
+import type { Completion, EncodedRecord, ReplacedRecord } from "../core/collections/schema.ts";
 import { connectionOf } from "../core/connection.ts";
 import { ClientError } from "../core/errors.ts";
 import { carryOver, type Write } from "./carry-over.ts";
@@ -21,6 +21,7 @@ const REFUSED = "cannot be given this value";
 const NEEDS_FORMAT =
   "a subspace with a version needs a schema, codecs.json, codecs.msgpack or a codec that passes " +
   "each value through one";
+const NONE: readonly Recognised[] = [];
 const WITHOUT_FORMAT: readonly object[] = [codecs.text, codecs.bytes, codecs.none];
 
 export const codecOf = <Value, Input>(
@@ -68,49 +69,30 @@ export class SubspaceValues<Value, Input> {
   }
 
   /** The value's bytes, and how to add the fields that its schema does not know. */
-  encode(key: Uint8Array, value: Input | Value, side: Side | undefined): EncodedRecord {
-    const failing = <T>(step: () => T): T => {
-      try {
-        return step();
-      } catch (error) {
-        const failure = this.failure(key, REFUSED, error);
-        // Zod's records reject a symbol among their keys.
-        if (failure.message.includes(`Symbol(${SYMBOL_NAME})`))
-          failure.message += `. A read has left out fields of that object. ${OTHER_PLACE}`;
-        throw failure;
-      }
-    };
+  encode(key: Uint8Array | Key, value: Input | Value, side: Side | undefined): EncodedRecord {
     const call = this.#callOf(side);
-    const bytes = failing(() => this.#encode(call, value));
-    const recognised = mayHaveOrigins(call.value)
-      ? failing(() => this.#recognisedIn(call, bytes))
-      : [];
-    const keepsFields = call.schema !== undefined && isObject(call.value);
-    if (!keepsFields && recognised.length === 0) return { bytes, complete: undefined };
-    const write: Write = {
-      prefix: this.#prefix,
-      version: this.#migrations?.version,
-      key: keyFromBytes(key),
-      hasSchema: keepsFields,
-      bytes,
-      recognised,
-      read: (stored) => this.#tryRead(stored),
-      encodeWith: (complete) => this.#encodeAgain(bytes, side, complete),
-    };
-    return { bytes, complete: (old, t) => failing(() => carryOver(write, old, t)) };
+    try {
+      const bytes = this.#encode(call, value);
+      const recognised = mayHaveOrigins(call.value) ? this.#recognisedIn(call, bytes) : NONE;
+      const hasSchema = call.schema !== undefined && isObject(call.value);
+      if (!hasSchema && recognised.length === 0) return { bytes, complete: undefined };
+      const complete = this.#completionOf(asKey(key), bytes, side, hasSchema, recognised);
+      return { bytes, complete };
+    } catch (error) {
+      throw this.#refusal(key, error);
+    }
   }
 
   /** `from` is the transaction, snapshot or client of the read. */
   decode(key: Uint8Array | Key, bytes: Uint8Array, from?: object): Value {
-    const sourceOf = (): Source => ({
-      prefix: this.#prefix,
-      version: this.#migrations?.version,
-      connection: from && connectionOf(from),
-      key: typeof key === "string" ? key : keyFromBytes(key),
-      bytes,
-      read: () => this.#tryRead(bytes).call.read!,
-    });
-    return this.#decodeKey(key, this.#callOf(undefined, undefined, sourceOf), bytes);
+    return this.#decodeKey(key, this.#callOfRead(key, bytes, from), bytes);
+  }
+
+  /** As `decode`, for a value that a write replaces. */
+  decodeReplaced(key: Key, bytes: Uint8Array): ReplacedRecord<Value> {
+    const call = this.#callOfRead(key, bytes, undefined);
+    const value = this.#decodeKey(key, call, bytes);
+    return { value, isWhole: !call.isPartial };
   }
 
   /** Whether a read migrates the value. A program's own codec may hide the stored version. */
@@ -124,6 +106,46 @@ export class SubspaceValues<Value, Input> {
 
   protected failure(key: Uint8Array, problem: string, cause: unknown): ClientError {
     return keyMisuse(key, problem, cause);
+  }
+
+  #refusal(key: Uint8Array | Key, cause: unknown): ClientError {
+    const failure = this.failure(asBytes(key), REFUSED, cause);
+    // Zod's records reject a symbol among their keys.
+    if (failure.message.includes(`Symbol(${SYMBOL_NAME})`))
+      failure.message += `. A read has left out fields of that object. ${OTHER_PLACE}`;
+    return failure;
+  }
+
+  /**
+   * The result lives as long as its write waits, so it must not hold a `CodecCall`. After a large
+   * transaction, V8 would otherwise allocate all later ones in its old generation, where each keeps
+   * the value of its read alive until a full collection.
+   */
+  #completionOf(
+    key: Key,
+    bytes: Uint8Array,
+    side: Side | undefined,
+    hasSchema: boolean,
+    recognised: readonly Recognised[],
+  ): Completion {
+    return (old, t, isOldWhole) => {
+      if (recognised.length === 0 && (old === undefined || isOldWhole === true)) return bytes;
+      const write: Write = {
+        prefix: this.#prefix,
+        version: this.#migrations?.version,
+        key,
+        hasSchema,
+        bytes,
+        recognised,
+        read: (stored) => this.#tryRead(stored),
+        encodeWith: (complete) => this.#encodeAgain(bytes, side, complete),
+      };
+      try {
+        return carryOver(write, old, t);
+      } catch (error) {
+        throw this.#refusal(key, error);
+      }
+    };
   }
 
   #recognisedIn({ value, schema }: CodecCall, bytes: Uint8Array): readonly Recognised[] {
@@ -153,8 +175,7 @@ export class SubspaceValues<Value, Input> {
     try {
       return this.#decode(call, bytes);
     } catch (error) {
-      const bytesOfKey = typeof key === "string" ? keyToBytes(key) : key;
-      throw this.failure(bytesOfKey, "has a value that the codec cannot decode", error);
+      throw this.failure(asBytes(key), "has a value that the codec cannot decode", error);
     }
   }
 
@@ -177,6 +198,18 @@ export class SubspaceValues<Value, Input> {
     }
   }
 
+  #callOfRead(key: Uint8Array | Key, bytes: Uint8Array, from: object | undefined): CodecCall {
+    const sourceOf = (): Source => ({
+      prefix: this.#prefix,
+      version: this.#migrations?.version,
+      connection: from && connectionOf(from),
+      key: asKey(key),
+      bytes,
+      read: () => this.#tryRead(bytes).call.read!,
+    });
+    return this.#callOf(undefined, undefined, sourceOf);
+  }
+
   #callOf(side: Side | undefined, complete?: Complete, sourceOf?: () => Source): CodecCall {
     return {
       codec: this.#codec,
@@ -194,6 +227,10 @@ export class SubspaceValues<Value, Input> {
     };
   }
 }
+
+const asKey = (key: Uint8Array | Key): Key => (typeof key === "string" ? key : keyFromBytes(key));
+const asBytes = (key: Uint8Array | Key): Uint8Array =>
+  typeof key === "string" ? keyToBytes(key) : key;
 
 /** Whether the subspace has a version that the codec has neither stored nor read. */
 const bypassesFormat = ({ migrations, storedVersion }: CodecCall): boolean =>

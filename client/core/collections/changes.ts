@@ -3,7 +3,7 @@ import { assert } from "../../../engine/base/assert.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import type { Pair } from "../bytes.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
-import type { Completion, EncodedRecord } from "./schema.ts";
+import type { Completion, EncodedRecord, RecordCodec, ReplacedRecord } from "./schema.ts";
 
 export interface EntryChange {
   readonly type: "put" | "delete";
@@ -26,9 +26,11 @@ export interface Changes {
   readonly written: readonly EntryChange[];
   /** The puts that are left out, because their entries stay the same. Empty unless `listsKept`. */
   readonly kept: readonly EntryChange[];
+  /** Whether the old record is known to have no field that the program does not know. */
+  readonly isOldWhole: boolean;
 }
 
-export const NO_CHANGES: Changes = { written: [], kept: [] };
+export const NO_CHANGES: Changes = { written: [], kept: [], isOldWhole: false };
 
 /**
  * The changes of the entries of `indexes`. An entry occurs at most once. The new entries are those
@@ -43,7 +45,7 @@ export function changesOf(
 ): Changes {
   assert(old === undefined || next === undefined || old.key === next.key, "a record keeps its key");
   if (indexes.length === 0) return NO_CHANGES;
-  const before = old && codec.decode(old.key, old.value);
+  const before = old && decodeReplaced(codec, old);
   const after = next && codec.decode(next.key, next.value);
   // Entries expire with their record. An earlier version may have computed other entries.
   const mayKeep =
@@ -53,7 +55,7 @@ export function changesOf(
   const written: EntryChange[] = [];
   const kept: EntryChange[] = [];
   for (const index of indexes) {
-    const from = old && index.entriesOfStored(old.key, before);
+    const from = old && index.entriesOfStored(old.key, before!.value);
     const to = next && index.entriesOf(next.key, after);
     for (const entry of from ?? [])
       if (to?.has(entry) !== true) written.push({ type: "delete", index, entry, isNew: false });
@@ -63,8 +65,11 @@ export function changesOf(
       else if (listsKept) kept.push({ type: "put", index, entry, isNew });
     }
   }
-  return { written, kept };
+  return { written, kept, isOldWhole: before?.isWhole === true };
 }
+
+const decodeReplaced = (codec: RecordCodec, { key, value }: Pair): ReplacedRecord =>
+  codec.decodeReplaced?.(key, value) ?? { value: codec.decode(key, value), isWhole: false };
 
 /** What a put of `value` stores. With `writeAs`, the bytes have the earlier version. */
 export function encodeForPut<Value>(
@@ -81,8 +86,8 @@ export function encodeForPut<Value>(
   const older = codec.encodeOlder(key, codec.decode(key, encoded.bytes));
   assert(codec.versionOf(older) < codec.version, "`writeAs` stores an earlier version");
   const { bytes, complete } = encoded;
-  const unlessLossy: Completion = (old, t) => {
-    const whole = complete!(old, t);
+  const unlessLossy: Completion = (...replaced) => {
+    const whole = complete!(...replaced);
     assert(whole === bytes, "`writeAs` refuses a record with unknown fields");
     return older;
   };

@@ -32,6 +32,14 @@ export interface RecordCodec<Value = unknown> {
   encodeOlder?(this: void, record: Key, value: Value): Uint8Array;
   /** As `encode`, for a codec whose `decode` may leave out stored fields. */
   encodeForPut?(record: Key, value: Value): EncodedRecord;
+  /** As `decode`, for such a codec. The result spares a `Completion` its own read of the record. */
+  decodeReplaced?(record: Key, bytes: Uint8Array): ReplacedRecord<Value>;
+}
+
+export interface ReplacedRecord<Value = unknown> {
+  readonly value: Value;
+  /** Whether the value is known to have all stored fields. */
+  readonly isWhole: boolean;
 }
 
 export interface EncodedRecord {
@@ -43,8 +51,13 @@ export interface EncodedRecord {
 /**
  * Returns the bytes with the fields that the program does not know, or the very same bytes if there
  * are none. It may throw, and it changes no entry. `old` is what the transaction `t` replaces.
+ * `isOldWhole` comes from `decodeReplaced`.
  */
-export type Completion = (old: Uint8Array | undefined, t: object) => Uint8Array;
+export type Completion = (
+  old: Uint8Array | undefined,
+  t: object,
+  isOldWhole?: boolean,
+) => Uint8Array;
 
 /** The function that a program has declared. */
 export type IndexKind = "of" | "ofEach";

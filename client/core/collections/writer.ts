@@ -192,9 +192,10 @@ export class Writer {
       exactExpiryIn(write.options) ??
       (expires ? await commonExpiry(cluster.placement, backoff(options), ms!) : 0);
     const next = bytes && { key, value: bytes, expiresAtMs };
-    const { written, kept } =
+    const { written, kept, isOldWhole } =
       plannedChanges(prepared, old) ?? changesOfWrite(this.parts, write, stored, { old, next });
-    const value = write.complete?.(type === "put" ? old?.value : undefined, this.#t) ?? bytes;
+    const value =
+      write.complete?.(type === "put" ? old?.value : undefined, this.#t, isOldWhole) ?? bytes;
     const unique = uniqueEntriesOf(written);
     if (unique.length >= MIN_SHARED_READS && !unique.every((entry) => replaced.isAtHand(entry))) {
       if (this.#isPessimistic) await replaced.lock(unique, options);

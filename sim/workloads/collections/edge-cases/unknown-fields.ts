@@ -1,7 +1,11 @@
 /** Edge cases of a program whose schema lacks the field `stamp`, which its writes must keep. */
 import { type Key, keyFromBytes, keyToBytes } from "../../../../engine/base/bytes.ts";
 import type { Layout } from "../../../../client/core/collections/layout.ts";
-import type { EncodedRecord } from "../../../../client/core/collections/schema.ts";
+import type {
+  Completion,
+  EncodedRecord,
+  ReplacedRecord,
+} from "../../../../client/core/collections/schema.ts";
 import { type Parcel, parseValue } from "../../../checkers/collections/model.ts";
 import { encoded, layoutOf, type ReleaseName, RELEASES } from "../releases.ts";
 import type { EdgeCase, Story } from "./edge-case.ts";
@@ -13,10 +17,16 @@ function withoutStamps(e: EdgeCase, release: ReleaseName): Layout {
   Object.assign(layout.codec, {
     encodeForPut(key: Key, value: unknown): EncodedRecord {
       const bytes = layout.codec.encode(key, value);
-      const complete = (old: Uint8Array | undefined): Uint8Array =>
-        old ? encoded(1, { ...parcelOf(bytes), stamp: parcelOf(old).stamp }) : bytes;
+      const complete: Completion = (old, _, isOldWhole) =>
+        old && isOldWhole !== true
+          ? encoded(1, { ...parcelOf(bytes), stamp: parcelOf(old).stamp })
+          : bytes;
       return { bytes, complete };
     },
+    decodeReplaced: (key: Key, bytes: Uint8Array): ReplacedRecord => ({
+      value: layout.codec.decode(key, bytes),
+      isWhole: parcelOf(bytes).stamp === "",
+    }),
   });
   return layout;
 }
