@@ -6,6 +6,7 @@ import type { Pairs } from "../reads/internals.ts";
 import type { ReadOptions } from "../reads/snapshot.ts";
 import { getPairs } from "../txn/unconverted-reads.ts";
 import { BATCH_KEYS, readBatch, type Reader, stepOptions } from "./batches.ts";
+import type { Entries } from "./entries.ts";
 import { EntryMemory } from "./entry-memory.ts";
 import type { Duplicate } from "./errors.ts";
 import { FetchSize } from "./fetch-size.ts";
@@ -21,7 +22,7 @@ export interface RecordAudit {
 }
 
 /** Throws if the codec or the index rejects the record. */
-export function wantedEntries(index: IndexLayout, { key, value }: Pair): ReadonlySet<Key> {
+export function wantedEntries(index: IndexLayout, { key, value }: Pair): Entries {
   const { codec } = index.collection;
   codec.checkKey(key);
   return index.entriesOf(key, codec.decode(key, value));
@@ -75,7 +76,7 @@ export async function staleEntries(
     for (const [i, { key: entry }] of part.entries()) {
       const record = records.get(keys[i]!);
       // A record may change between two batches, so the memory needs to know its version.
-      const compute = (): ReadonlySet<Key> => index.entriesOfPair(record);
+      const compute = (): Entries => index.entriesOfPair(record);
       const isWanted = record?.commitTs
         ? memory.has(`${record.commitTs} ${record.key}`, entry, compute)
         : compute().has(entry);

@@ -8,7 +8,7 @@
  * background. That adds the digest, or marks the index, because the calls that were allowed in the
  * meantime may have written entries of the new function.
  */
-import { type Key, keyAfter, keyToBytes } from "../../../engine/base/bytes.ts";
+import { keyAfter, keyToBytes } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
 import type { Pair } from "../bytes.ts";
 import { TIMEOUT_MS } from "../calls/backoff.ts";
@@ -18,6 +18,7 @@ import { type RetryOptions, TxnClient } from "../txn/txn-client.ts";
 import { countKeys, getPairs } from "../txn/unconverted-reads.ts";
 import { COUNT_KEYS, readBatch, withFewEntries } from "./batches.ts";
 import { changeIndex } from "./definition.ts";
+import type { Entries } from "./entries.ts";
 import { EntryMemory } from "./entry-memory.ts";
 import { FetchSize } from "./fetch-size.ts";
 import type { IndexLayout } from "./layout.ts";
@@ -180,7 +181,7 @@ async function firstMismatch(pass: Pass): Promise<Suspect | undefined> {
     confirmed += found.size;
     return computed
       .filter(({ record, entries }) =>
-        entries.values().some((entry) => !pointsTo(index, found.get(entry), record.key)),
+        [...entries].some((entry) => !pointsTo(index, found.get(entry), record.key)),
       )
       .map(({ record }) => ({ record: record.key }));
   }
@@ -194,8 +195,7 @@ async function firstMismatch(pass: Pass): Promise<Suspect | undefined> {
       const record = records.get(key);
       if (record === undefined) return false;
       // A record that the codec rejects has no known entries, so it is no suspect.
-      const compute = (): ReadonlySet<Key> =>
-        computedFor(index, record)?.entries ?? new Set([entry]);
+      const compute = (): Entries => computedFor(index, record)?.entries ?? new Set([entry]);
       return !memory.has(`${record.commitTs} ${key}`, entry, compute);
     });
   }

@@ -6,6 +6,7 @@
  * record's at most 1,000 others about once in 10^13 times, and never takes a right one for stale.
  */
 import type { Key } from "../../../engine/base/bytes.ts";
+import type { Entries } from "./entries.ts";
 
 /** Enough for about four million entries. The entries of further records are computed each time. */
 const MAX_BYTES = 32 << 20;
@@ -19,7 +20,7 @@ export class EntryMemory {
   #bytes = 0;
 
   /** Whether `compute` returns `entry`. The same `name` must always have the same entries. */
-  has(name: string, entry: Key, compute: () => ReadonlySet<Key>): boolean {
+  has(name: string, entry: Key, compute: () => Entries): boolean {
     const known = this.#fingerprints.get(name);
     if (known !== undefined) return known.includes(fingerprintOf(entry));
     const entries = compute();

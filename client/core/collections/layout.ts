@@ -15,6 +15,7 @@ import { type Key, keyFromBytes, keyToBytes } from "../../../engine/base/bytes.t
 import type { KeyRange } from "../../../engine/base/range.ts";
 import { tuplePrefixes, tupleText } from "../../../engine/base/tuple-text.ts";
 import { bytesOf, keyText, type Pair } from "../bytes.ts";
+import { type Entries, NO_ENTRIES, OneEntry } from "./entries.ts";
 import { keyMisuse } from "./errors.ts";
 import type { CollectionSchema, IndexKind, IndexSchema, RecordCodec } from "./schema.ts";
 
@@ -24,7 +25,6 @@ export const MAX_ENTRY_BYTES = 7000;
 export const MAX_ENTRIES = 1000;
 
 const PACKED_ZERO = "\x14";
-const NO_ENTRIES: ReadonlySet<Key> = new Set();
 
 export const definitionKeyOf = (prefix: Key): Key => `${prefix}\xfe` as Key;
 
@@ -105,18 +105,14 @@ export class IndexLayout<Value = unknown> {
   }
 
   /** The keys of a record's entries. Throws `misuse` if the record cannot be indexed. */
-  entriesOf(record: Key, value: Value): ReadonlySet<Key> {
+  entriesOf(record: Key, value: Value): Entries {
     // A unique entry omits the record's key, so that two claims of one value conflict.
     const suffix = this.isUnique ? "" : this.#suffixOf(record);
-    const entries = new Set<Key>();
+    let entries: Entries;
     try {
-      for (const elements of this.#schema.elementsOf(record, value)) {
-        const entry = this.keyOf(elements + suffix);
-        if (entry.length > MAX_ENTRY_BYTES)
-          throw new RangeError(`an entry may have ${MAX_ENTRY_BYTES} bytes, not ${entry.length}`);
-        if (entries.add(entry).size > MAX_ENTRIES)
-          throw new RangeError(`a record may have ${MAX_ENTRIES} different entries in an index`);
-      }
+      const all = this.#schema.elementsOf(record, value);
+      entries =
+        all.length === 1 ? new OneEntry(this.#entryOf(all[0]!, suffix)) : this.#setOf(all, suffix);
     } catch (error) {
       const problem = `has a value for which \`${this.kind}\` of index ${this.name} fails`;
       throw keyMisuse(keyToBytes(record), problem, error);
@@ -126,7 +122,7 @@ export class IndexLayout<Value = unknown> {
   }
 
   /** A stored value that cannot be indexed has no entries, and a put must be able to correct it. */
-  entriesOfStored(record: Key, value: Value): ReadonlySet<Key> {
+  entriesOfStored(record: Key, value: Value): Entries {
     try {
       return this.entriesOf(record, value);
     } catch {
@@ -137,7 +133,7 @@ export class IndexLayout<Value = unknown> {
   /**
    * The entries that `record` should have; none if it is absent. Throws if the codec rejects it.
    */
-  entriesOfPair(record: Pair | undefined): ReadonlySet<Key> {
+  entriesOfPair(record: Pair | undefined): Entries {
     if (record === undefined) return NO_ENTRIES;
     const { codec } = this.collection;
     codec.checkKey(record.key);
@@ -157,6 +153,21 @@ export class IndexLayout<Value = unknown> {
 
   recordOf(entry: Pair): Key {
     return (this.collection.records.start + keyFromBytes(entry.value)) as Key;
+  }
+
+  #setOf(all: readonly string[], suffix: string): Entries {
+    const entries = new Set<Key>();
+    for (const elements of all)
+      if (entries.add(this.#entryOf(elements, suffix)).size > MAX_ENTRIES)
+        throw new RangeError(`a record may have ${MAX_ENTRIES} different entries in an index`);
+    return entries;
+  }
+
+  #entryOf(elements: string, suffix: string): Key {
+    const entry = this.keyOf(elements + suffix);
+    if (entry.length > MAX_ENTRY_BYTES)
+      throw new RangeError(`an entry may have ${MAX_ENTRY_BYTES} bytes, not ${entry.length}`);
+    return entry;
   }
 
   #suffixOf(record: Key): Key {

@@ -11,6 +11,7 @@ import { getPairs } from "../txn/unconverted-reads.ts";
 import { type Batch, BATCH_BYTES, BATCH_KEYS, readBatch, withFewEntries } from "./batches.ts";
 import { stateOf } from "./connection-state.ts";
 import { readDefinition } from "./definition.ts";
+import type { Entries } from "./entries.ts";
 import { FetchSize } from "./fetch-size.ts";
 import type { IndexLayout } from "./layout.ts";
 import { unlessDenied } from "./nesting.ts";
@@ -48,7 +49,7 @@ export interface Ends {
 
 export interface Computed {
   readonly record: Pair;
-  readonly entries: ReadonlySet<Key>;
+  readonly entries: Entries;
 }
 
 /** A sample has the first batch of records, so many last ones, and those of so many entries. */

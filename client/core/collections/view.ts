@@ -19,6 +19,7 @@ import { type Batch, firstKey, isClient, isolated, isTransaction, readBatch } fr
 import { type Reader, stepOptions } from "./batches.ts";
 import { cachedDefinition, type Definition, exactWithoutDefinition } from "./definition.ts";
 import { mayBeDeleted, predates, readDefinition } from "./definition.ts";
+import type { Entries } from "./entries.ts";
 import { EntryMemory } from "./entry-memory.ts";
 import { callBuild, notedError, spoiledError } from "./errors.ts";
 import { checkFunction, checkSuspect, hasPassed } from "./function-check.ts";
@@ -147,7 +148,7 @@ export class View {
   }
 
   /** Whether `entry` is among those of `record`, which `compute` returns. */
-  hasEntry(record: Key, entry: Key, compute: () => ReadonlySet<Key>): boolean {
+  hasEntry(record: Key, entry: Key, compute: () => Entries): boolean {
     return this.#entries.has(record, entry, compute);
   }
 
