@@ -1,6 +1,11 @@
 /** What the writes of a collection read, compute and commit. */
+import { setImmediate } from "node:timers/promises";
 import * as assert from "uvu/assert";
+import { z } from "zod";
 import { codecs, collection } from "../../../client/index.ts";
+import { SubspaceValues } from "../../../client/typed/subspace-values.ts";
+import type { Key } from "../../../engine/base/bytes.ts";
+import { garbageCollector } from "../../../runtime/jobs/buffer-gc.ts";
 import { suite } from "../../harness.ts";
 import { EXACT, idsOf, MODES, observed, releases } from "../../rig/client/collection-support.ts";
 import { SimulatedCluster } from "../../rig/client/simulated.ts";
@@ -53,6 +58,47 @@ test("concurrent writes compute the entries of each record once", () =>
       assert.is(calls, 2 * ids.length, "the old and the new value");
     }
   }));
+
+test("a put decodes the old record again only if that has unknown fields, which it keeps", () =>
+  cluster.run(async (client) => {
+    let [runs, computed] = [0, 0];
+    const known = z.object({ code: z.string().refine(() => ++runs > 0) });
+    const key = ["integer"] as const;
+    const of = ({ code }: { code: string }) => ((computed += 1), [code] as const);
+    const indexes = { byCode: { key: ["string"], of, unique: true } } as const;
+    const older = collection("notes", { key, value: known, indexes });
+    const value = known.extend({ note: z.string().optional() });
+    const newer = collection("notes", { key, value, indexes });
+    await newer.put(client, [0], { code: "noted", note: "kept" });
+    for (const id of [1, 2]) await older.put(client, [id], { code: `${id}` });
+    let version = 0;
+    for (const mode of MODES) {
+      const update = (ids: readonly number[]): Promise<unknown> =>
+        client.transaction(
+          (t) => Promise.all(ids.map((id) => older.put(t, [id], { code: `${id}/${++version}` }))),
+          mode,
+        );
+      for (const ids of [[1], [1, 2]]) {
+        [runs, computed] = [0, 0];
+        await update(ids);
+        assert.is(runs, ids.length + computed, "each given value, and each record for its entry");
+        await update([...ids.slice(1), 0]);
+        assert.equal(await newer.get(client, [0]), { code: `0/${version}`, note: "kept" });
+      }
+    }
+  }));
+
+test("a waiting write holds neither the program's value nor the call of its codec", async () => {
+  const prefix = "p" as Key;
+  const values = new SubspaceValues(prefix, z.object({ id: z.int() }), undefined, undefined);
+  // The call refers to the value.
+  const given = new WeakRef({ id: 1 });
+  const { bytes, complete } = values.encode(prefix, given.deref()!, undefined);
+  await setImmediate();
+  garbageCollector()();
+  assert.is(given.deref(), undefined);
+  assert.is(complete!(undefined, {}), bytes);
+});
 
 test("the first insert of a connection samples all indexes in two round trips", () =>
   cluster.run(async (writer, given) => {
