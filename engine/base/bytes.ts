@@ -93,6 +93,18 @@ export function hasPrefix(key: Key, prefix: Key): boolean {
   return true;
 }
 
+/** As `hasPrefix`, for the key in `bytes[start, end)`. */
+export function hasPrefixAt(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  prefix: Uint8Array,
+): boolean {
+  if (end - start < prefix.length) return false;
+  for (let i = 0; i < prefix.length; i++) if (bytes[start + i] !== prefix[i]) return false;
+  return true;
+}
+
 /** The smallest key greater than `key`. */
 export const keyAfter = (key: Key): Key => (key + "\0") as Key;
 

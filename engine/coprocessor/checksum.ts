@@ -1,6 +1,6 @@
 /** ADMIN CHECKSUM TABLE: the XOR of the CRC-64 of each key with its value. */
-import { keyToBytes } from "../base/bytes.ts";
-import { crc64 } from "../base/checksum.ts";
+import { EMPTY_KEY, hasPrefixAt, keyToBytes } from "../base/bytes.ts";
+import { Crc64Sum } from "../base/crc64-sum.ts";
 import type { Request } from "../protocol/gen/coprocessor.ts";
 import { ChecksumRequest, ChecksumResponse } from "../protocol/gen/tipb.ts";
 import { LOOKUP_WORK } from "../storage/read-budget.ts";
@@ -16,8 +16,9 @@ export function checksum({ data, ranges }: Request, environment: Environment): H
     needCommitTs: false,
     descending: false,
   });
-  const ofPrefix = rule === undefined ? 0n : crc64(keyToBytes(rule.oldPrefix));
-  const sum = { checksum: 0n, totalKvs: 0, totalBytes: 0 };
+  const crcs = new Crc64Sum(rule && keyToBytes(rule.oldPrefix));
+  const newPrefix = keyToBytes(rule?.newPrefix ?? EMPTY_KEY);
+  const sum = { totalKvs: 0, totalBytes: 0 };
   return {
     scanner,
     rowWork: LOOKUP_WORK,
@@ -25,21 +26,16 @@ export function checksum({ data, ranges }: Request, environment: Environment): H
       const { pairs } = scanner;
       const { keys, keyOffsets, buffers, starts, ends } = pairs;
       for (let row = 0; row < pairs.count; row++) {
-        if (rule !== undefined && !pairs.key(row).startsWith(rule.newPrefix))
-          reject("a key does not start with the new prefix of the checksum's rule");
-        const start = keyOffsets[row]! + (rule?.newPrefix.length ?? 0);
         const end = keyOffsets[row + 1]!;
-        sum.checksum ^= crc64(
-          buffers[row]!,
-          starts[row],
-          ends[row],
-          crc64(keys.bytes, start, end, ofPrefix),
-        );
+        if (!hasPrefixAt(keys.bytes, keyOffsets[row]!, end, newPrefix))
+          reject("a key does not start with the new prefix of the checksum's rule");
+        const start = keyOffsets[row]! + newPrefix.length;
+        crcs.add(keys.bytes, start, end, buffers[row]!, starts[row]!, ends[row]!);
         sum.totalBytes += (rule?.oldPrefix.length ?? 0) + end - start;
       }
       sum.totalKvs += pairs.count;
       sum.totalBytes += pairs.valueBytes;
     },
-    finish: () => ChecksumResponse.encode(sum),
+    finish: () => ChecksumResponse.encode({ ...sum, checksum: crcs.value }),
   };
 }

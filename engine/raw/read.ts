@@ -2,7 +2,7 @@
  * Raw reads on one instant of a store's state. Every read stays inside the range it is given; an
  * expired value, or an entry of a transaction, is as absent as one that was never written.
  */
-import { crc64 } from "../base/checksum.ts";
+import { Crc64Sum } from "../base/crc64-sum.ts";
 import { EMPTY_BYTES, type Key, keyToBytes } from "../base/bytes.ts";
 import type { KeyRange } from "../base/range.ts";
 import type { ColumnFamily } from "../storage/types.ts";
@@ -83,17 +83,18 @@ export interface RawSum {
 
 /** Adds the live pairs in `range` of the default column family to `sum`. */
 export function checksum(view: RawView, range: KeyRange, sum: RawSum): RawSum {
-  let { checksum: digest, pairs, bytes } = sum;
+  let { pairs, bytes } = sum;
+  const crcs = new Crc64Sum();
   const cursor = view.data.cursor("default", { lower: range.start, upper: range.end });
   for (cursor.seek(range.start); cursor.valid; cursor.next()) {
     if (!isVisible(view, "default", cursor.key, cursor.value)) continue;
     const value = userValue(cursor.value, view.mode.ttlEnabled);
     const key = wireKey(view.mode, cursor.key);
-    digest ^= crc64(value, 0, value.length, crc64(keyToBytes(key)));
+    crcs.add(keyToBytes(key), 0, key.length, value, 0, value.length);
     pairs += 1;
     bytes += key.length + value.length;
   }
-  return { checksum: digest, pairs, bytes };
+  return { checksum: sum.checksum ^ crcs.value, pairs, bytes };
 }
 
 function live(view: RawView, cf: ColumnFamily, key: Key): Uint8Array | undefined {

@@ -3,6 +3,7 @@ import * as assert from "uvu/assert";
 import { keyToBytes } from "../../../engine/base/bytes.ts";
 import type { Key } from "../../../engine/base/bytes.ts";
 import { crc32, crc64, joinedCrc32 } from "../../../engine/base/checksum.ts";
+import { Crc64Sum } from "../../../engine/base/crc64-sum.ts";
 import { suite } from "../../harness.ts";
 
 const test = suite("checksum");
@@ -45,6 +46,31 @@ test("a checksum run over pieces is that of the whole, wherever it was cut", asy
       assert.is(crc32(bytes, middle, end, crc32(bytes, 0, middle)), crc32(bytes));
       assert.is(crc64(bytes, middle, end, crc64(bytes, 0, middle)), crc64(bytes));
       assert.is(crc32(bytes, middle), crc32(bytes.slice(middle)));
+    }),
+  );
+});
+
+test("a sum is the XOR of the checksums of its pairs, after each pair", async () => {
+  const buffers = fc.array(fc.uint8Array({ maxLength: 90, size: "max" }), {
+    minLength: 3,
+    maxLength: 3,
+  });
+  const part = fc.tuple(fc.nat(2), fc.nat(9), fc.oneof(fc.nat(4), fc.nat(90)));
+  const pairs = fc.array(fc.tuple(part, part));
+  await fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 3 }), buffers, pairs, (prefix, sources, all) => {
+      const rangeOf = ([i, at, size]: readonly [number, number, number]) => {
+        const bytes = sources[i]!;
+        return [bytes, Math.min(at, bytes.length), Math.min(at + size, bytes.length)] as const;
+      };
+      const sum = new Crc64Sum(prefix);
+      let expected = 0n;
+      assert.is(sum.value, expected);
+      for (const [key, value] of all) {
+        sum.add(...rangeOf(key), ...rangeOf(value));
+        expected ^= crc64(...rangeOf(value), crc64(...rangeOf(key), crc64(prefix)));
+        assert.is(sum.value, expected);
+      }
     }),
   );
 });
