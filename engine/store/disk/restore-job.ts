@@ -2,14 +2,11 @@
  * The `build` job for an upload of a backup's data files (docs/design/regions.md#ingestion). Their
  * entries become committed versions or raw pairs in one pass, without a string for each.
  */
-import { writeSafeU64 } from "../../base/big-endian.ts";
-import { EMPTY_BYTES, hasPrefix, type Key, keyToBytes } from "../../base/bytes.ts";
-import { descendingSuffix, encodeMemcomparable } from "../../base/memcomparable.ts";
+import { hasPrefix, type Key, keyToBytes } from "../../base/bytes.ts";
 import { PHYSICAL_COUNT, physicalOf, type Timestamp } from "../../base/timestamp.ts";
 import { SHORT_VALUE_BYTES } from "../../mvcc/record/fields.ts";
-import { encodeWrite, rollbackWrite } from "../../mvcc/record/write.ts";
+import { VersionEntry } from "../../mvcc/record/version-entry.ts";
 import { encodeValue } from "../../raw/value.ts";
-import { copyBytes } from "../../storage/backup-file/format.ts";
 import { DataFileCursor } from "../../storage/backup-file/reader.ts";
 import type { DiskOperation, DiskReader } from "../../storage/disk.ts";
 import type { JobHost } from "../../storage/lsm/jobs/host.ts";
@@ -17,15 +14,10 @@ import { JobOutput } from "../../storage/lsm/jobs/output.ts";
 import { failedBuild, readDataFile } from "../../storage/lsm/jobs/staging-file.ts";
 import type { RestoreRules } from "../../storage/lsm/restore-rules.ts";
 import type { BuildJob, JobOutcome } from "../../storage/lsm/types.ts";
-import { compareKeys, EntryBytes, wordsOf } from "../../storage/table/entry-bytes.ts";
+import { KeyBytes, orderAt, sharedBytes } from "../../storage/table/entry-bytes.ts";
 import { ReadAhead } from "../../storage/table/stream.ts";
 import { isRecordKey } from "../../mvcc/keys.ts";
 import { MAY_BE_TRANSACTIONAL } from "../../raw/keys.ts";
-
-const SHORT_VALUE_TAG = "v".charCodeAt(0);
-const EXPIRY_TAG = "E".charCodeAt(0);
-const GROUP = 8;
-const FULL_GROUP = 0xff;
 
 export function* restoreTables(
   job: BuildJob,
@@ -71,29 +63,20 @@ class Versions {
   readonly #lower: Uint8Array;
   readonly #upper: Uint8Array | undefined;
   readonly #nowMs: number;
-  /** Begins with the type and the start timestamp, up to `#fieldsAt`. */
-  readonly #record = new Uint8Array(2 * SHORT_VALUE_BYTES);
-  readonly #recordWords = wordsOf(this.#record);
-  readonly #fieldsAt: number;
-  #entry: Version;
-  #previous: Version;
+  readonly #entry = new VersionEntry();
+  readonly #previous = new KeyBytes();
   #work = 0;
 
   constructor(rules: RestoreRules, values: JobOutput, writes: JobOutput) {
     const { prefix, start, end } = rules;
-    const commitTs = rules.commitTs as Timestamp;
     this.#rules = rules;
     this.#values = values;
     this.#writes = writes;
     this.#lower = keyToBytes(start.slice(prefix.length) as Key);
     const isBounded = end !== "" && hasPrefix(end, prefix);
     this.#upper = isBounded ? keyToBytes(end.slice(prefix.length) as Key) : undefined;
-    this.#nowMs = physicalOf(commitTs);
-    const head = encodeWrite({ ...rollbackWrite(commitTs, false), type: "put" });
-    this.#record.set(head);
-    this.#fieldsAt = head.length;
-    this.#entry = new Version(rules);
-    this.#previous = new Version(rules);
+    this.#nowMs = physicalOf(rules.commitTs as Timestamp);
+    this.#entry.user.text(prefix);
   }
 
   /** True if a slice is complete; false at the end of the file or of the range, or at a problem. */
@@ -114,17 +97,24 @@ class Versions {
     const { bytes, keyStart, keyEnd, valueStart, valueEnd } = cursor;
     const { restored } = this;
     const length = valueEnd - valueStart;
-    const entry = this.#previous;
-    this.#previous = this.#entry;
-    this.#entry = entry;
-    const keyBytes = entry.encodeKey(bytes, keyStart, keyEnd);
+    const { prefix, raw } = this.#rules;
+    const entry = this.#entry;
+    if (raw?.encodesKeys === false) entry.setKey((prefix + cursor.key) as Key);
+    else {
+      entry.user.length = prefix.length;
+      entry.user.copy(bytes, keyStart, keyEnd);
+      entry.encodeUserKey();
+    }
+    const keyBytes = entry.keyEnd;
+    const shared = sharedBytes(this.#previous, entry);
     if (!cursor.isPut) return "it has a delete";
-    if (restored.puts > 0 && compareKeys(this.#previous, entry) >= 0) return "keys do not ascend";
+    if (restored.puts > 0 && orderAt(this.#previous, entry, shared) >= 0)
+      return "keys do not ascend";
+    this.#previous.copyKey(entry, shared);
     if (keyBytes > this.#rules.maxKeyBytes || length + 2 * keyBytes > this.#rules.maxPairBytes)
       return "a key or a value is too large";
     restored.puts += 1;
     restored.dataBytes += keyEnd - keyStart + length;
-    const { raw } = this.#rules;
     return raw === undefined ? this.#addVersion(cursor) : this.#addRaw(cursor, raw.ttlEnabled);
   }
 
@@ -134,7 +124,7 @@ class Versions {
     if (expiresAt !== 0 && !ttlEnabled) return "a value with an expiry needs storage.enable-ttl";
     if (!ttlEnabled && isRecordKey("default", this.#entry.key)) return MAY_BE_TRANSACTIONAL;
     const value = encodeValue(bytes.subarray(valueStart, valueEnd), expiresAt, ttlEnabled);
-    this.#values.add(this.#entry.setValue(value, undefined, value.length));
+    this.#values.add(this.#entry.setValue(value));
     if (expiresAt !== 0 && expiresAt * 1000 <= this.#nowMs) this.restored.expired += 1;
     return undefined;
   }
@@ -142,73 +132,13 @@ class Versions {
   #addVersion({ bytes, valueStart, valueEnd, expiresAt }: DataFileCursor): string | undefined {
     const { restored } = this;
     const entry = this.#entry;
-    const length = valueEnd - valueStart;
+    const { commitTs } = this.#rules;
     if (expiresAt >= PHYSICAL_COUNT) return "an expiry is too large";
-    const record = this.#record;
-    let at = this.#fieldsAt;
-    if (length > SHORT_VALUE_BYTES) {
-      const value = bytes.subarray(valueStart, valueEnd);
-      this.#values.add(entry.setValue(value, undefined, length));
-    } else {
-      record[at++] = SHORT_VALUE_TAG;
-      record[at++] = length;
-      at = copyBytes(bytes, valueStart, valueEnd, record, at);
-    }
-    if (expiresAt !== 0) {
-      record[at++] = EXPIRY_TAG;
-      at = writeSafeU64(expiresAt, record, at);
-      restored.expiring += 1;
-      if (expiresAt <= this.#nowMs) restored.expired += 1;
-    }
-    this.#writes.add(entry.setValue(record, this.#recordWords, at));
+    if (valueEnd - valueStart > SHORT_VALUE_BYTES)
+      this.#values.add(entry.asLongValue(commitTs, bytes.subarray(valueStart, valueEnd)));
+    this.#writes.add(entry.asRecord(commitTs, commitTs, bytes, valueStart, valueEnd, expiresAt));
+    if (expiresAt !== 0) restored.expiring += 1;
+    if (expiresAt !== 0 && expiresAt <= this.#nowMs) restored.expired += 1;
     return undefined;
-  }
-}
-
-/** An entry whose key is the stored form of a fixed prefix and a key of the backup. */
-class Version extends EntryBytes {
-  readonly #prefixBytes: number;
-  /** The size of the encoded prefix without its padding, which stays in the buffer. */
-  readonly #headBytes: number;
-  readonly #suffix: Uint8Array;
-  readonly #isEncoded: boolean;
-
-  constructor({ prefix, commitTs, raw }: RestoreRules) {
-    super();
-    this.#prefixBytes = prefix.length;
-    this.#headBytes = prefix.length + Math.floor(prefix.length / GROUP);
-    this.#suffix = raw ? EMPTY_BYTES : keyToBytes(descendingSuffix(commitTs));
-    this.#isEncoded = raw?.encodesKeys ?? true;
-    this.setKey(this.#isEncoded ? encodeMemcomparable(prefix) : prefix);
-  }
-
-  /** Returns the size of the encoded key without its timestamp. */
-  encodeKey(bytes: Uint8Array, start: number, end: number): number {
-    if (!this.#isEncoded) {
-      this.reserveKeys(this.#prefixBytes + end - start, this.#prefixBytes);
-      return (this.keyEnd = copyBytes(bytes, start, end, this.keys, this.#prefixBytes));
-    }
-    const size = (GROUP + 1) * (((this.#prefixBytes + end - start) >> 3) + 1);
-    this.reserveKeys(size + this.#suffix.length, this.#headBytes);
-    const { keys } = this;
-    let at = this.#headBytes;
-    let room = GROUP - (this.#prefixBytes % GROUP);
-    for (let i = start; i < end; i++) {
-      keys[at++] = bytes[i]!;
-      if (--room > 0) continue;
-      keys[at++] = FULL_GROUP;
-      room = GROUP;
-    }
-    while (at < size - 1) keys[at++] = 0;
-    keys[at++] = FULL_GROUP - room;
-    this.keyEnd = copyBytes(this.#suffix, 0, this.#suffix.length, keys, at);
-    return size;
-  }
-
-  setValue(values: Uint8Array, words: DataView | undefined, length: number): this {
-    this.values = values;
-    this.valueWords = words;
-    this.valueEnd = length;
-    return this;
   }
 }

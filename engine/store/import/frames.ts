@@ -3,23 +3,28 @@
  * a section of long values, if there are any, and one of `write` records. An upload that takes the
  * log is read back one frame per batch.
  */
-import { concatBytes, EMPTY_BYTES, type Key } from "../../base/bytes.ts";
-import { descendingSuffix } from "../../base/memcomparable.ts";
+import { EMPTY_BYTES, type Key } from "../../base/bytes.ts";
 import { maxTimestamp, type Timestamp, ZERO_TIMESTAMP } from "../../base/timestamp.ts";
-import { decodeKey, encodeKey, keyOfVersion, timestampOfVersion } from "../../mvcc/keys.ts";
+import type { Xxh32 } from "../../base/xxhash.ts";
+import { decodeKey, keyOfVersion, timestampOfVersion } from "../../mvcc/keys.ts";
 import { hasLongValue, SHORT_VALUE_BYTES } from "../../mvcc/record/fields.ts";
-import { UNKNOWN_CHANGE } from "../../mvcc/record/last-change.ts";
-import { decodeWrite, encodeWrite } from "../../mvcc/record/write.ts";
+import { VersionEntry } from "../../mvcc/record/version-entry.ts";
+import { decodeWrite } from "../../mvcc/record/write.ts";
 import { ImportRequest, Mutation, Op } from "../../protocol/gen/kvrpcpb.ts";
 import type { DiskReader } from "../../storage/disk.ts";
 import {
   encodeSections,
   readSection,
+  SectionWriter,
   type StagedRecord,
 } from "../../storage/lsm/jobs/staging-file.ts";
 import type { Upload } from "./state.ts";
 
 const FRAME_PAIRS = 512;
+/** About what a record adds to its key and value: lengths, padding, timestamps and tags. */
+const RECORD_OVERHEAD_BYTES = 40;
+
+type Pair = Pick<UploadedVersion, "key" | "value">;
 
 export interface UploadedVersion {
   /** The user's key. */
@@ -31,11 +36,22 @@ export interface UploadedVersion {
   readonly expiresAtMs: number;
 }
 
-export const encodeFrames = (
+export function encodeFrames(
   versions: readonly UploadedVersion[],
   frameBytes: number,
   offset: number,
-): Uint8Array => inFrames(versions, frameBytes, offset, encodeFrame);
+  hash?: Xxh32,
+): Uint8Array {
+  const [out, entry] = [
+    new SectionWriter(offset, expectedBytesOf(versions), hash),
+    new VersionEntry(),
+  ];
+  for (const frame of framesOf(versions, frameBytes)) {
+    addLongValues(out, entry, frame);
+    addRecords(out, entry, frame);
+  }
+  return out.bytes;
+}
 
 /** A frame of raw pairs is one section. */
 export const encodeRawFrames = (
@@ -43,65 +59,58 @@ export const encodeRawFrames = (
   frameBytes: number,
   offset: number,
 ): Uint8Array =>
-  inFrames(pairs, frameBytes, offset, (records, at) =>
-    encodeSections([{ cf: "default", records }], at),
+  encodeSections(
+    Array.from(framesOf(pairs, frameBytes), (records) => ({ cf: "default", records })),
+    offset,
   );
 
 /** A frame has at most `frameBytes` of keys and values, or a single pair. */
-function inFrames<Pair extends Pick<UploadedVersion, "key" | "value">>(
-  pairs: readonly Pair[],
+function* framesOf<T extends Pair>(
+  pairs: readonly T[],
   frameBytes: number,
-  offset: number,
-  encode: (pairs: readonly Pair[], offset: number) => Uint8Array,
-): Uint8Array {
-  const chunks: Uint8Array[] = [];
+): Generator<readonly T[]> {
   for (let start = 0, end = 0; start < pairs.length; start = end) {
     for (let bytes = 0; end < pairs.length && end - start < FRAME_PAIRS; end++) {
       bytes += pairs[end]!.key.length + (pairs[end]!.value?.length ?? 0);
       if (bytes > frameBytes && end > start) break;
     }
-    chunks.push(encode(pairs.slice(start, end), offset));
-    offset += chunks.at(-1)!.length;
+    yield pairs.slice(start, end);
   }
-  return chunks.length === 1 ? chunks[0]! : concatBytes(chunks);
 }
 
-function encodeFrame(versions: readonly UploadedVersion[], offset: number): Uint8Array {
-  const values: StagedRecord[] = [];
-  const writes: StagedRecord[] = [];
-  // Most pairs share their timestamp, and those with long values their whole record.
-  let [lastTs, lastExpiry, suffix, longRecord] = [0n, 0, "", EMPTY_BYTES];
-  for (const version of versions) {
-    const { value, commitTs, expiresAtMs } = version;
-    if (commitTs !== lastTs) {
-      [lastTs, suffix, longRecord] = [commitTs, descendingSuffix(commitTs), EMPTY_BYTES];
-    }
-    if (expiresAtMs !== lastExpiry) [lastExpiry, longRecord] = [expiresAtMs, EMPTY_BYTES];
-    const key = encodeKey(version.key);
-    const isLong = value !== undefined && value.length > SHORT_VALUE_BYTES;
-    if (isLong) values.push({ key: (key + suffix) as Key, value });
-    if (isLong && longRecord.length === 0) longRecord = recordOf(version, undefined);
-    const record = isLong ? longRecord : recordOf(version, value);
-    writes.push({ key: (key + suffix) as Key, value: record });
+function expectedBytesOf(versions: readonly UploadedVersion[]): number {
+  let bytes = 0;
+  for (const { key, value = EMPTY_BYTES } of versions) {
+    const records = value.length > SHORT_VALUE_BYTES ? 2 : 1;
+    bytes += records * (RECORD_OVERHEAD_BYTES + key.length + (key.length >> 3)) + value.length;
   }
-  const sections = [
-    { cf: "default", records: values },
-    { cf: "write", records: writes },
-  ] as const;
-  return encodeSections(sections, offset);
+  return bytes;
 }
 
-const recordOf = (version: UploadedVersion, shortValue: Uint8Array | undefined): Uint8Array =>
-  encodeWrite({
-    type: version.value === undefined ? "delete" : "put",
-    startTs: version.commitTs as Timestamp,
-    shortValue,
-    overlappedRollback: false,
-    gcFence: undefined,
-    lastChange: UNKNOWN_CHANGE,
-    txnSource: 0n,
-    expiresAtMs: version.expiresAtMs,
-  });
+function addLongValues(
+  out: SectionWriter,
+  entry: VersionEntry,
+  frame: readonly UploadedVersion[],
+): void {
+  for (const { key, value, commitTs } of frame) {
+    if (value === undefined || value.length <= SHORT_VALUE_BYTES) continue;
+    entry.setUserKey(key);
+    out.add(entry.asLongValue(commitTs, value));
+  }
+  out.endSection("default");
+}
+
+function addRecords(
+  out: SectionWriter,
+  entry: VersionEntry,
+  frame: readonly UploadedVersion[],
+): void {
+  for (const { key, value, commitTs, expiresAtMs } of frame) {
+    entry.setUserKey(key);
+    out.add(entry.asRecord(commitTs, commitTs, value, 0, value?.length ?? 0, expiresAtMs));
+  }
+  out.endSection("write");
+}
 
 /** The first frame that has not been ingested; undefined if it is unreadable or corrupt. */
 export function readFrame(

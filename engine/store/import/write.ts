@@ -102,7 +102,8 @@ export function appendVersions(
   const upload = { ...job.upload, keys, minTs, maxTs, pairs: job.upload.pairs + versions.length };
   if (!job.stages) return readNext(turn, { ...job, upload });
   const { batchBytes, maxEntryBytes } = turn.regionConfig;
-  const frames = encodeFrames(versions, Math.min(batchBytes, maxEntryBytes / 16), upload.bytes);
+  const frameBytes = Math.min(batchBytes, maxEntryBytes / 16);
+  const frames = encodeFrames(versions, frameBytes, upload.bytes, turn.tables.disk.xxh32);
   appendBytes(turn, { ...job, upload }, [frames]);
 }
 

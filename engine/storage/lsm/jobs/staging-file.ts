@@ -10,13 +10,15 @@
  * It is named like a table, but no manifest lists it, so the next start deletes it.
  */
 import { readU32, writeU32 } from "../../../base/big-endian.ts";
-import { type Key, keyFromRange, writeKey } from "../../../base/bytes.ts";
+import { ByteWriter } from "../../../base/byte-writer.ts";
+import type { Key } from "../../../base/bytes.ts";
 import { type Xxh32, xxh32 } from "../../../base/xxhash.ts";
 import type { DiskOperation, DiskReader } from "../../disk.ts";
 import { familyNumber, familyOf } from "../../family.ts";
-import { EntryBytes } from "../../table/entry-bytes.ts";
+import { EntryBytes, KEY_PADDING, wordsOf } from "../../table/entry-bytes.ts";
 import { tableFile } from "../../table/file.ts";
 import type { Buffers } from "../../table/seal.ts";
+import { ReadAhead } from "../../table/stream.ts";
 import { COLUMN_FAMILIES, type ColumnFamily } from "../../types.ts";
 import type { BuildJob, JobOutcome } from "../types.ts";
 import type { JobOutput } from "./output.ts";
@@ -41,26 +43,62 @@ export interface StagingFile {
   readonly bytes: number;
 }
 
+/** Makes the bytes to append to a file. */
+export class SectionWriter {
+  readonly #out = new ByteWriter();
+  readonly #offset: number;
+  readonly #hash: Xxh32;
+  /** The offset of the open section's header. */
+  #header: number | undefined = undefined;
+
+  /** The file has `offset` bytes so far. */
+  constructor(offset: number, expectedBytes: number, hash: Xxh32 = xxh32) {
+    this.#offset = offset;
+    this.#hash = hash;
+    this.#out.reserve(expectedBytes);
+    this.#out.length = 0;
+  }
+
+  /** The sections that have ended. */
+  get bytes(): Uint8Array {
+    return this.#out.bytes.subarray(0, this.#header ?? this.#out.length);
+  }
+
+  add({ keys, keyStart, keyEnd, values, valueStart, valueEnd }: EntryBytes): void {
+    const out = this.#out;
+    this.#header ??= out.reserve(HEADER_BYTES);
+    const at = out.reserve(RECORD_BYTES);
+    out.view.setInt32(at, keyEnd - keyStart);
+    out.view.setInt32(at + 4, valueEnd - valueStart);
+    out.copy(keys, keyStart, keyEnd);
+    out.copy(values, valueStart, valueEnd);
+  }
+
+  /** Makes a section of the entries since the last call, if there are any. */
+  endSection(cf: ColumnFamily): void {
+    const at = this.#header;
+    if (at === undefined) return;
+    const { bytes, length: end } = this.#out;
+    const start = at + HEADER_BYTES;
+    bytes[at] = familyNumber(cf);
+    const checksum = this.#hash(bytes, start, end, checksumSeed(bytes[at], this.#offset + at));
+    writeU32(checksum, bytes, writeU32(end - start, bytes, at + 1));
+    this.#header = undefined;
+  }
+}
+
 /** The bytes to append to a file of `offset` bytes. Empty sections are left out. */
-export function encodeSections(all: readonly Section[], offset: number): Uint8Array {
-  const sections = all.filter(({ records }) => records.length > 0);
+export function encodeSections(sections: readonly Section[], offset: number): Uint8Array {
   let size = sections.length * HEADER_BYTES;
   for (const { records } of sections) {
     for (const { key, value } of records) size += RECORD_BYTES + key.length + value.length;
   }
-  const bytes = new Uint8Array(size);
-  let at = 0;
+  const [writer, entry] = [new SectionWriter(offset, size), new EntryBytes()];
   for (const { cf, records } of sections) {
-    const header = at;
-    at += HEADER_BYTES;
-    for (const { key, value } of records) {
-      at = writeKey(key, bytes, writeU32(value.length, bytes, writeU32(key.length, bytes, at)));
-      bytes.set(value, at);
-      at += value.length;
-    }
-    writeHeader(bytes, header, at, familyNumber(cf), offset);
+    for (const { key, value } of records) writer.add(entry.set(key, value));
+    writer.endSection(cf);
   }
-  return bytes;
+  return writer.bytes;
 }
 
 /** As `encodeSections`, for a data file, which is one of the parts. */
@@ -76,46 +114,39 @@ export function encodeDataFile(
   return [header, file];
 }
 
-/** Writes the header of the section `bytes[at, end)`. `bytes` will lie at `offset` of the file. */
-function writeHeader(
-  bytes: Uint8Array,
-  at: number,
-  end: number,
-  kind: number,
-  offset: number,
-): void {
-  const start = at + HEADER_BYTES;
-  bytes[at] = kind;
-  const checksum = xxh32(bytes, start, end, checksumSeed(kind, offset + at));
-  writeU32(checksum, bytes, writeU32(end - start, bytes, at + 1));
-}
-
-/**
- * The section at `offset`, and the offset after it; undefined if it is unreadable or corrupt. If
- * it is not of the family `only`, its records are not read.
- */
+/** The section at `offset`, and the offset after it; undefined if it is unreadable or corrupt. */
 export function readSection(
   disk: DiskReader,
   staging: StagingFile,
   offset: number,
-  only?: ColumnFamily,
 ): (Section & { readonly end: number }) | undefined {
   const header = readHeader(disk, staging, offset);
   const cf = header && familyOf(header.kind);
   if (header === undefined || cf === undefined) return undefined;
-  const { end } = header;
+  const body = readBody(disk, staging, offset, header);
+  if (body === undefined) return undefined;
   const records: StagedRecord[] = [];
-  if (only !== undefined && cf !== only) return { cf, records, end };
-  const bytes = readBody(disk, staging, offset, header);
-  if (bytes === undefined) return undefined;
-  for (let at = 0; at < bytes.length;) {
-    const valueAt = at + RECORD_BYTES + readU32(bytes, at);
-    const next = valueAt + readU32(bytes, at + 4);
-    const key = keyFromRange(bytes, at + RECORD_BYTES, valueAt);
-    records.push({ key, value: bytes.subarray(valueAt, next) });
-    at = next;
+  forEachRecord(body, ({ key, values, valueStart, valueEnd }) => {
+    records.push({ key, value: values.subarray(valueStart, valueEnd) });
+  });
+  return { cf, records, end: header.end };
+}
+
+/** `body` is from `readBody`. */
+function forEachRecord(body: Uint8Array, visit: (entry: EntryBytes) => void): void {
+  const entry = new EntryBytes();
+  entry.keys = entry.values = new Uint8Array(
+    body.buffer,
+    body.byteOffset,
+    body.length + KEY_PADDING,
+  );
+  const words = (entry.keyWords = entry.valueWords = wordsOf(entry.keys));
+  for (let at = 0; at < body.length; at = entry.valueEnd) {
+    entry.keyStart = at + RECORD_BYTES;
+    entry.valueStart = entry.keyEnd = entry.keyStart + words.getInt32(at);
+    entry.valueEnd = entry.valueStart + words.getInt32(at + 4);
+    visit(entry);
   }
-  return { cf, records, end };
 }
 
 /** As `readSection`, for a data file. `buffers` may supply the same buffer for the next. */
@@ -146,6 +177,7 @@ function readHeader(disk: DiskReader, staging: StagingFile, offset: number): Hea
   return { kind: read.bytes[0]!, checksum: readU32(read.bytes, 5), end };
 }
 
+/** The result is followed by the padding that its last key needs. */
 function readBody(
   disk: DiskReader,
   { file }: StagingFile,
@@ -154,7 +186,8 @@ function readBody(
   buffers?: Buffers,
 ): Uint8Array | undefined {
   const length = end - offset - HEADER_BYTES;
-  const bytes = buffers?.take(length).subarray(0, length) ?? new Uint8Array(length);
+  const size = length + KEY_PADDING;
+  const bytes = (buffers?.take(size) ?? new Uint8Array(size)).subarray(0, length);
   const read = disk.readInto(tableFile(file), end - length, length, bytes);
   if (!read.ok || read.length < length) return undefined;
   const hash = disk.xxh32 ?? xxh32;
@@ -175,19 +208,27 @@ export function* buildTables(
   disk: DiskReader,
   output: JobOutput,
 ): Generator<readonly DiskOperation[], JobOutcome, void> {
-  const entry = new EntryBytes();
+  const buffers = new ReadAhead();
+  const add = (entry: EntryBytes): void => output.add(entry);
   let verified = 0;
   for (const [i, cf] of COLUMN_FAMILIES.entries()) {
     output.begin(cf, [], COLUMN_FAMILIES.length - 1 - i);
     let work = 0;
     for (let offset = 0; offset < job.bytes;) {
-      const section = readSection(disk, job, offset, cf);
-      if (section === undefined) return failedBuild(job, offset, "the staging file is corrupt");
-      for (const { key, value } of section.records) output.add(entry.set(key, value));
-      const bytes = section.cf === cf ? section.end - offset : 0;
+      const header = readHeader(disk, job, offset);
+      const isWanted = header?.kind === familyNumber(cf);
+      const body = isWanted ? readBody(disk, job, offset, header, buffers) : undefined;
+      if (
+        header === undefined ||
+        familyOf(header.kind) === undefined ||
+        (isWanted && body === undefined)
+      )
+        return failedBuild(job, offset, "the staging file is corrupt");
+      if (body !== undefined) forEachRecord(body, add);
+      const bytes = isWanted ? header.end - offset : 0;
       work += bytes;
       verified += bytes;
-      offset = section.end;
+      offset = header.end;
       if (work < job.sliceBytes) continue;
       work = 0;
       yield output.slice();
