@@ -1,10 +1,9 @@
 /**
- * The cryptography and decompression that BR's files need. Node hashes and encrypts off the thread.
+ * The cryptography and compression that BR's files need. Node hashes and encrypts off the thread.
  */
 import { randomBytes, subtle } from "node:crypto";
 import { createRequire } from "node:module";
-import type { Crypto, Decompressors } from "../../backup/core/br/ports.ts";
-import { MAX_BLOCK_BYTES } from "../../backup/core/br/sst/reader.ts";
+import type { Codecs, Crypto } from "../../backup/core/br/ports.ts";
 import { zlib } from "../../runtime/builtins.ts";
 
 /** Web Crypto refuses shared memory, in which BR's files never lie. */
@@ -26,22 +25,43 @@ type Decompress = (bytes: Uint8Array) => Uint8Array;
 /** Loaded at its first use, which most stores never reach. */
 let snappy: { readonly uncompress: Decompress } | undefined;
 
-export const DECOMPRESSORS: Decompressors = {
-  snappy(bytes) {
-    snappy ??= createRequire(import.meta.url)("snappyjs") as { readonly uncompress: Decompress };
-    return unlessDamaged(snappy.uncompress, bytes);
+/**
+ * Short matches gain little where the entropy coder takes the bytes anyway. On rows of digits,
+ * zstd's first level is a third faster without them, and its result is no larger.
+ */
+const [ZSTD_LEVEL, ZSTD_MIN_MATCH] = [1, 7];
+
+export const CODECS: Codecs = {
+  zstd(bytes) {
+    const { constants, zstdCompressSync } = zlib();
+    const params = {
+      [constants.ZSTD_c_compressionLevel]: ZSTD_LEVEL,
+      [constants.ZSTD_c_minMatch]: ZSTD_MIN_MATCH,
+    };
+    const { length } = bytes;
+    return zstdCompressSync(bytes, { params, pledgedSrcSize: length, chunkSize: chunkFor(length) });
   },
-  zstd: (bytes) => unlessDamaged(unzstd, bytes),
+  unzstd: (bytes, size) => unlessDamaged(() => unzstd(bytes, size)),
+  unsnappy(bytes) {
+    snappy ??= createRequire(import.meta.url)("snappyjs") as { readonly uncompress: Decompress };
+    return unlessDamaged(() => snappy!.uncompress(bytes));
+  },
 };
 
-function unzstd(bytes: Uint8Array): Uint8Array {
-  const plain = zlib().zstdDecompressSync(bytes, { maxOutputLength: MAX_BLOCK_BYTES });
+/**
+ * Node neither allocates a second chunk nor joins chunks if the result leaves room in the first.
+ */
+const chunkFor = (size: number): number => size + zlib().constants.Z_MIN_CHUNK;
+
+function unzstd(bytes: Uint8Array, size: number): Uint8Array {
+  const chunkSize = chunkFor(size);
+  const plain = zlib().zstdDecompressSync(bytes, { chunkSize, maxOutputLength: chunkSize });
   return new Uint8Array(plain.buffer, plain.byteOffset, plain.length);
 }
 
-function unlessDamaged(decompress: Decompress, bytes: Uint8Array): Uint8Array | undefined {
+function unlessDamaged(decompress: () => Uint8Array): Uint8Array | undefined {
   try {
-    return decompress(bytes);
+    return decompress();
   } catch {
     return undefined;
   }

@@ -22,7 +22,7 @@ import { describeError, type Logger } from "../../runtime/log.ts";
 import { STOPPING } from "../../engine/service/rpc.ts";
 import { methodName } from "../service/handler.ts";
 import type { Requests } from "../service/requests.ts";
-import { CRYPTO, DECOMPRESSORS } from "./algorithms.ts";
+import { CODECS, CRYPTO } from "./algorithms.ts";
 import { dataFilePorts, savingDataFiles } from "./data-files.ts";
 import { type AdmittedScans, isBeingStaged, preparingFiles } from "./file-requests.ts";
 import { openStorage } from "./storage.ts";
@@ -63,7 +63,7 @@ export class BrService implements Handler {
       storage: (backend, signal) => openStorage(settings.allowed, backend, signal),
       clock: Object.assign(new MonotonicClock(), { wallMs: Date.now }),
       crypto: CRYPTO,
-      decompressors: DECOMPRESSORS,
+      codecs: CODECS,
     };
     const memory = new Slots(memoryShares(file).bulk);
     this.#backups = new BackupService(ports, settings, memory);

@@ -154,7 +154,7 @@ class Backup {
   async #save(replica: Replica, range: KeyRange): Promise<readonly BackupResponse[]> {
     const request = this.#request;
     const apiVersion = this.#apiVersion;
-    const set = new FileSet();
+    const set = new FileSet(this.#ports.codecs);
     let { start: from, end } = range;
     for (let hasMore = true; hasMore;) {
       const page = await this.#scan(replica, { start: from, end });

@@ -18,7 +18,7 @@ import { INVALID_ARGUMENT } from "../../../engine/protocol/status.ts";
 import { cipherOf, IV_BYTES } from "./cipher.ts";
 import { RateLimiter } from "./limiters.ts";
 import { BrError, type BrPorts, checkSignal } from "./ports.ts";
-import { storedKeyOf } from "./records.ts";
+import { checkDataKey } from "./records.ts";
 import { SstReader } from "./sst/reader.ts";
 import { StoredFile } from "./stored-file.ts";
 
@@ -76,7 +76,7 @@ export class Downloads {
 
   /** Reads the index and the first block. The reader verifies each block that it comes to. */
   async open(download: Download, signal: Signal): Promise<SstReader> {
-    const { storage, crypto, clock, decompressors } = this.#ports;
+    const { storage, crypto, clock, codecs } = this.#ports;
     const { name, sst } = download;
     const file = await StoredFile.open({
       storage: storage(download.storageBackend, signal),
@@ -92,9 +92,9 @@ export class Downloads {
         return this.#limiter.consume(bytes, clock.nowMs() < untilMs ? bytesPerSecond : 0n, signal);
       },
     });
-    const reader = await SstReader.open(name, file, decompressors);
-    const { value: first } = await reader.entries().next();
-    if (first !== undefined) storedKeyOf(reader, first.key);
+    const reader = await SstReader.open(name, file, codecs);
+    const cursor = reader.cursor();
+    if (await cursor.nextBlock()) checkDataKey(reader, cursor.entry);
     return reader;
   }
 

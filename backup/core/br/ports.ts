@@ -34,7 +34,7 @@ export interface BrPorts {
   readonly storage: (backend: StorageBackend | undefined, signal: Signal) => ExternalStorage;
   readonly clock: Clock & { wallMs(): number };
   readonly crypto: Crypto;
-  readonly decompressors: Decompressors;
+  readonly codecs: Codecs;
 }
 
 export interface LocalStore {
@@ -69,10 +69,11 @@ export interface Crypto {
   randomBytes(count: number): Uint8Array;
 }
 
-/** Each returns undefined for malformed input. */
-export interface Decompressors {
-  snappy(bytes: Uint8Array): Uint8Array | undefined;
-  zstd(bytes: Uint8Array): Uint8Array | undefined;
+export interface Codecs {
+  readonly zstd: (bytes: Uint8Array) => Uint8Array;
+  /** These two return undefined for malformed input. `size` is that of the expected result. */
+  readonly unzstd: (bytes: Uint8Array, size: number) => Uint8Array | undefined;
+  readonly unsnappy: (bytes: Uint8Array) => Uint8Array | undefined;
 }
 
 export interface BrConfig {

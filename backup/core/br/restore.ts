@@ -32,7 +32,6 @@ import { Preflight } from "./preflight.ts";
 import { rawPairsOf, versionsOf } from "./records.ts";
 import type { SstReader } from "./sst/reader.ts";
 
-const BATCH_PAIRS = 4096;
 /** BR would download the files again after `ServerIsBusy`, so the store waits in its place. */
 const BUSY_RETRIES = 120;
 const BUSY_PAUSE_MS = 500;
@@ -129,7 +128,13 @@ export class RestoreService {
       for (const file of files.filter(({ sst }) => sst.cfName === "write").sort(byNewPrefix)) {
         const writes = await this.downloads.open(file, signal);
         const values = await this.#valuesOf(file, files, signal);
-        for await (const pairs of this.#batches(versionsOf(file, region, writes, values))) {
+        for await (const pairs of versionsOf(
+          file,
+          region,
+          writes,
+          values,
+          this.#config.pageBytes,
+        )) {
           if (upload === undefined || pairs[0]!.key <= lastKey) {
             await finish();
             const { id: regionId, regionEpoch } = region;
@@ -197,7 +202,7 @@ export class RestoreService {
       reader.unsupported(`API version ${version}, which needs storage.enable-ttl = ${hasTtl}`);
     }
     const batches = (): AsyncIterable<rpc.KvPair[]> =>
-      this.#batches(rawPairsOf(file, region, reader, hasTtl));
+      rawPairsOf(file, region, reader, hasTtl, this.#config.pageBytes);
     // Raw pairs are not staged, so a first pass must find whatever is malformed.
     for await (const _ of batches()) await clock.sleep(0, signal);
     for await (const pairs of batches()) {
@@ -223,27 +228,6 @@ export class RestoreService {
       if (error?.serverIsBusy === undefined || tries === BUSY_RETRIES) return error;
       await this.#ports.clock.sleep(BUSY_PAUSE_MS, signal);
     }
-  }
-
-  /** A batch has one commit timestamp, and at most `pageBytes` or a single pair. */
-  async *#batches<T extends Pick<rpc.KvPair, "key" | "value" | "commitTs">>(
-    pairs: AsyncIterable<T>,
-  ): AsyncGenerator<T[], void, undefined> {
-    let batch: T[] = [];
-    let bytes = 0;
-    for await (const pair of pairs) {
-      const size = pair.key.length + pair.value.length;
-      if (
-        batch.length === BATCH_PAIRS ||
-        (batch.length > 0 && bytes + size > this.#config.pageBytes)
-      ) {
-        yield batch;
-        [batch, bytes] = [[], 0];
-      }
-      batch.push(pair);
-      bytes += size;
-    }
-    if (batch.length > 0) yield batch;
   }
 }
 

@@ -215,7 +215,7 @@ export class FileEntries extends EntrySink {
   #add(values: Uint8Array | undefined, start: number, end: number, expiresAtMs: number): void {
     if (this.#options.reads.hasMissed) return;
     const user = this.#user;
-    user.decode(this, this.keyLength - SUFFIX_BYTES);
+    user.decode(this.key, this.keyView, 0, this.keyLength - SUFFIX_BYTES);
     const { prefixBytes } = this.#options;
     this.writer.addBytes(user.bytes, prefixBytes, user.length, values, start, end, expiresAtMs);
     this.work += GROUP * ((user.length >> 3) + 1) + end - start;

@@ -57,7 +57,7 @@ export class RawEntries extends EntrySink {
     const expiresAt = stored === undefined ? 0 : expiryOf(stored, true);
     if (expiresAt !== 0 && expiresAt <= nowSeconds) return this.hasRoom;
     const user = this.#user;
-    this.hasMalformedKey = user?.decode(this, this.keyLength) === false;
+    this.hasMalformedKey = user?.decode(this.key, this.keyView, 0, this.keyLength) === false;
     if (this.hasMalformedKey) return false;
     const valueEnd = stored === undefined ? end : start + userValue(stored, true).length;
     const keyEnd = user?.length ?? this.keyLength;

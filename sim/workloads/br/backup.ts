@@ -14,7 +14,7 @@ import { Region } from "../../../engine/protocol/gen/metapb.ts";
 import { clientState } from "../../cluster/client-state.ts";
 import type { World } from "../../kernel/world.ts";
 import { backoffOf } from "../calls.ts";
-import { type StoreServices, withKeyStream } from "./services.ts";
+import { CODECS, type StoreServices, withKeyStream } from "./services.ts";
 
 const ROUNDS = 8;
 const ROUND_PAUSE_MS = 200;
@@ -82,15 +82,14 @@ export async function applyFiles(
   const open = async (cf: string): Promise<SstReader | undefined> => {
     const file = files.find((one) => one.cf === cf);
     if (file === undefined) return undefined;
-    const none = { snappy: () => undefined, zstd: () => undefined };
     const plain = withKeyStream(file.cipherIv, stored.get(file.name)!);
-    return SstReader.open(file.name, sourceOf(plain), none);
+    return SstReader.open(file.name, sourceOf(plain), CODECS);
   };
   const { name, startKey, endKey, startVersion, endVersion } = files[0]!;
   const [writes, longValues] = [await open("write"), await open("default")];
-  const pairs = versionsOf(DownloadRequest.make(), Region.make(), writes!, longValues);
+  const batches = versionsOf(DownloadRequest.make(), Region.make(), writes!, longValues, Infinity);
   let found = 0;
-  for await (const { key, value, op, commitTs } of pairs) {
+  for (const { key, value, op, commitTs } of (await Array.fromAsync(batches)).flat()) {
     found += 1;
     if (key < startKey || key >= endKey) return `${name} has a key outside its range`;
     if (commitTs <= startVersion || commitTs > endVersion) return `${name} has version ${commitTs}`;

@@ -7,6 +7,7 @@ import {
   type BrConfig,
   BrError,
   type BrPorts,
+  type Codecs,
   type LocalStore,
 } from "../../../backup/core/br/ports.ts";
 import { META_NAME } from "../../../backup/core/br/preflight.ts";
@@ -17,6 +18,7 @@ import { Ending } from "../../../client/core/calls/signals.ts";
 import type { ImportCall, ImportReply } from "../../../engine/protocol/services.ts";
 import { FAILED_PRECONDITION, UNAVAILABLE } from "../../../engine/protocol/status.ts";
 import { endStream, readStream, sendStream } from "../../../engine/protocol/stream.ts";
+import { lz4Bound, Lz4Compressor, lz4Decompress } from "../../../engine/storage/table/lz4.ts";
 import { Ticket } from "../../../engine/base/ids.ts";
 import type { StoreMachine, World } from "../../kernel/world.ts";
 import { below, MEDIAN, type Random } from "../../base/random.ts";
@@ -24,6 +26,19 @@ import { openStream } from "../../kernel/streams.ts";
 import { crcDigest } from "../backup/directory.ts";
 import { serviceOf } from "../../kernel/request-path.ts";
 import { regionErrorReply } from "../../../engine/region/errors.ts";
+
+/** The simulator has no zstd, so LZ4 takes its place. */
+export const CODECS: Codecs = {
+  zstd(bytes) {
+    const packed = new Uint8Array(lz4Bound(bytes.length));
+    return packed.subarray(0, new Lz4Compressor().compress(bytes, packed));
+  },
+  unzstd(bytes, size) {
+    const plain = new Uint8Array(size);
+    return lz4Decompress(bytes, 0, bytes.length, plain) ? plain : undefined;
+  },
+  unsnappy: () => undefined,
+};
 
 /** The memory of backups and restores on a store with a limit of 2 GiB. */
 const BULK_BYTES = 256 << 20;
@@ -110,7 +125,7 @@ export class StoreServices {
         aesCtr: (_, iv, bytes) => Promise.resolve(withKeyStream(iv, bytes)),
         randomBytes: (length) => Uint8Array.from({ length }, () => below(this.random, 256)),
       },
-      decompressors: { snappy: () => undefined, zstd: () => undefined },
+      codecs: CODECS,
     };
   }
 

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { Key } from "../../../engine/base/bytes.ts";
+import { EMPTY_BYTES, Key } from "../../../engine/base/bytes.ts";
 import { EVERYWHERE } from "../../../engine/base/range.ts";
 import { type Download, Downloads } from "../../../backup/core/br/downloads.ts";
 import { FileSet } from "../../../backup/core/br/file-set.ts";
@@ -17,9 +17,10 @@ import {
 } from "../../../engine/protocol/gen/brpb.ts";
 import { DownloadRequest, SSTMeta } from "../../../engine/protocol/gen/import_sstpb.ts";
 import { KvPair } from "../../../engine/protocol/gen/kvrpcpb.ts";
-import { CRYPTO, DECOMPRESSORS } from "../../../server/br/algorithms.ts";
+import { EntryBytes } from "../../../engine/storage/table/entry-bytes.ts";
+import { CODECS, CRYPTO } from "../../../server/br/algorithms.ts";
 import { suite } from "../../harness.ts";
-import { rocksdb, temporaryDirectory } from "../../rig/br/rocksdb.ts";
+import { entriesIn, rocksdb, temporaryDirectory } from "../../rig/br/rocksdb.ts";
 
 const test = suite("br/files");
 
@@ -42,7 +43,7 @@ const ports = {
   clock: { nowMs: () => 0, wallMs: () => 0, sleep: () => Promise.resolve() },
   // The counter overflows within the file.
   crypto: { ...CRYPTO, randomBytes: (length: number) => new Uint8Array(length).fill(255) },
-  decompressors: DECOMPRESSORS,
+  codecs: CODECS,
 } as unknown as BrPorts;
 
 const save = (set: FileSet, cipherInfo?: CipherInfo): Promise<readonly File[]> =>
@@ -60,7 +61,7 @@ function propertiesOf({ name }: File): Record<string, string> {
 }
 
 test("RocksDB finds TiKV's properties in a write file and in a raw file", async () => {
-  const [versions, raw] = [new FileSet(), new FileSet()];
+  const [versions, raw] = [new FileSet(CODECS), new FileSet(CODECS)];
   for (const [i, time] of [7, 5, 9].entries()) {
     const pair = KvPair.make({ key: Key("abc"[i]!), value: new Uint8Array(2) });
     versions.addVersion({ ...pair, startTs: 1n, commitTs: BigInt(time), isDeleted: i === 1 });
@@ -86,12 +87,13 @@ test("RocksDB finds TiKV's properties in a write file and in a raw file", async 
 
 test("the range index has a point after 4 MiB or 40,960 keys", () => {
   const index = new RangeIndex();
-  for (const key of ["a", "b", "c"]) index.add(Key(key), (2 << 20) - 1);
-  for (let i = 0; i < 40_960; i++) index.add(Key("d"), 0);
+  const entry = new EntryBytes();
+  for (const key of ["a", "b", "c"]) index.add(entry.set(Key(key), new Uint8Array((2 << 20) - 1)));
+  for (let i = 0; i < 40_960; i++) index.add(entry.set(Key("d"), EMPTY_BYTES));
   const point = (key: string, bytes: number, keys: number): string =>
     u64(1) + key + u64(bytes) + u64(keys);
   assert.is(
-    Buffer.from(index.finish()["tikv.range_index"]!).toString("hex").toUpperCase(),
+    Buffer.from(index.finish(entry)["tikv.range_index"]!).toString("hex").toUpperCase(),
     point("61", 2 << 20, 1) + point("63", 6 << 20, 3) + point("64", (6 << 20) + 40_960, 40_963),
   );
 });
@@ -101,7 +103,7 @@ const CIPHER = { cipherType: EncryptionMethod.AES256_CTR, cipherKey: randomBytes
 for (const cipherInfo of [undefined, CIPHER]) {
   test(`a large ${cipherInfo ? "encrypted" : "plain"} file is read in chunks, each verified`, async () => {
     const values = Array.from({ length: 200 }, () => randomBytes(5001));
-    const set = new FileSet();
+    const set = new FileSet(CODECS);
     values.forEach((value, i) => set.addRaw(KvPair.make({ key: Key(`${100 + i}`), value }), false));
     const { name, size, cipherIv } = (await save(set, cipherInfo))[0]!;
     const downloads = new Downloads(ports, CHUNK_BYTES);
@@ -110,9 +112,8 @@ for (const cipherInfo of [undefined, CIPHER]) {
       sst: SSTMeta.make({ length, cipherIv }),
     });
     async function valuesFrom(start: string, length: number): Promise<Buffer> {
-      const [reader, found] = [await downloads.open(download(length), signal), [] as Uint8Array[]];
-      for await (const { value } of reader.entries(Key(start))) found.push(value);
-      return Buffer.concat(found);
+      const found = await entriesIn(await downloads.open(download(length), signal), Key(start));
+      return Buffer.concat(found.map(({ value }) => value));
     }
     reads = [];
     for (const length of [size, 0]) {

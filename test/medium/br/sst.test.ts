@@ -5,8 +5,6 @@ import * as assert from "uvu/assert";
 import { Key, keyToBytes } from "../../../engine/base/bytes.ts";
 import { crc32c } from "../../../engine/base/checksum.ts";
 import { BrError } from "../../../backup/core/br/ports.ts";
-import type { SstEntry } from "../../../backup/core/br/sst/reader.ts";
-import { SstWriter } from "../../../backup/core/br/sst/writer.ts";
 import { suite } from "../../harness.ts";
 import {
   dumpOf,
@@ -14,7 +12,9 @@ import {
   opened,
   rocksdb,
   RocksdbWriter,
+  type SstEntry,
   temporaryDirectory,
+  written,
 } from "../../rig/br/rocksdb.ts";
 
 const test = suite("br/SST files");
@@ -25,12 +25,6 @@ const entriesOf = (count: number): SstEntry[] =>
     value: keyToBytes(Key(`value ${i * 7919}`.repeat(i % 13))),
   }));
 const ENTRIES = entriesOf(600);
-
-function written(entries: readonly SstEntry[], blockBytes?: number): Uint8Array {
-  const writer = new SstWriter(blockBytes);
-  for (const { key, value } of entries) writer.add(key, value);
-  return writer.finish();
-}
 
 /** The entries, or the refusal. */
 async function outcomeOf(bytes: Uint8Array, start?: Key): Promise<string> {

@@ -5,6 +5,7 @@ import { Key } from "../../../engine/base/bytes.ts";
 import { expiryProblem } from "../../../engine/mvcc/expiry.ts";
 import { ImportRequest, KvPair, Mutation, Op } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { ScanRequest } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { CODECS } from "../../../server/br/algorithms.ts";
 import { suite } from "../../harness.ts";
 import { Store } from "../../rig/mvcc/store.ts";
 import { parseLine, parseTs, tell } from "../../rig/mvcc/words.ts";
@@ -122,7 +123,7 @@ test("a store refuses an expiry out of range, or on another operation", () => {
 
 test("BR refuses a value with an expiry, and names its key", () => {
   const pair = KvPair.make({ key: Key("a"), startTs: 1n, commitTs: 2n, expiresAtMs: 50 });
-  assert.throws(() => new FileSet().addVersion(pair), /key 61 has an expiry.*rutile backup/);
+  assert.throws(() => new FileSet(CODECS).addVersion(pair), /key 61 has an expiry.*rutile backup/);
 });
 
 test.run();

@@ -5,9 +5,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
 import { hex, type Key } from "../../../engine/base/bytes.ts";
-import { sourceOf, type SstEntry, SstReader } from "../../../backup/core/br/sst/reader.ts";
-import { DECOMPRESSORS } from "../../../server/br/algorithms.ts";
+import { sourceOf, SstReader } from "../../../backup/core/br/sst/reader.ts";
+import { SstWriter } from "../../../backup/core/br/sst/writer.ts";
+import { EntryBytes } from "../../../engine/storage/table/entry-bytes.ts";
+import { CODECS } from "../../../server/br/algorithms.ts";
 import { afterRun, skip } from "../../harness.ts";
+
+export interface SstEntry {
+  readonly key: Key;
+  readonly value: Uint8Array;
+}
 
 export function temporaryDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), "rutile-br-"));
@@ -23,12 +30,21 @@ export function rocksdb(tool: "ldb" | "sst_dump", args: readonly string[], input
 }
 
 export const opened = (bytes: Uint8Array): Promise<SstReader> =>
-  SstReader.open("a.sst", sourceOf(bytes), DECOMPRESSORS);
+  SstReader.open("a.sst", sourceOf(bytes), CODECS);
 
-export async function entriesIn(bytes: Uint8Array, start?: Key): Promise<SstEntry[]> {
+export async function entriesIn(file: Uint8Array | SstReader, start?: Key): Promise<SstEntry[]> {
   const entries: SstEntry[] = [];
-  for await (const entry of (await opened(bytes)).entries(start)) entries.push(entry);
+  const cursor = (file instanceof SstReader ? file : await opened(file)).cursor(start);
+  while (cursor.next() || (await cursor.nextBlock()))
+    entries.push({ key: cursor.entry.key, value: cursor.entry.entry as Uint8Array });
   return entries;
+}
+
+/** A file of Rutile's writer. */
+export function written(entries: readonly SstEntry[], blockBytes?: number): Uint8Array {
+  const writer = new SstWriter(CODECS, blockBytes);
+  for (const { key, value } of entries) writer.add(new EntryBytes().set(key, value));
+  return writer.finish();
 }
 
 /** Formats entries as `ldb` prints and reads them. */

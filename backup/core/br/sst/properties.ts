@@ -4,7 +4,8 @@
  * checker have to do. Numbers are big-endian and have 8 bytes.
  */
 import { writeU64 } from "../../../../engine/base/big-endian.ts";
-import { concatBytes, EMPTY_KEY, type Key, keyToBytes } from "../../../../engine/base/bytes.ts";
+import { concatBytes } from "../../../../engine/base/bytes.ts";
+import type { EntryBytes, KeyBytes } from "../../../../engine/storage/table/entry-bytes.ts";
 
 export type Properties = Readonly<Record<string, Uint8Array>>;
 
@@ -18,25 +19,23 @@ export class RangeIndex {
   #atPoint = { bytes: 0, keys: 0 };
   #bytes = 0;
   #keys = 0;
-  #lastKey = EMPTY_KEY;
 
-  add(key: Key, valueBytes: number): void {
-    this.#bytes += key.length + valueBytes;
+  add(entry: EntryBytes): void {
+    this.#bytes += entry.keyEnd - entry.keyStart + entry.valueEnd - entry.valueStart;
     this.#keys += 1;
-    this.#lastKey = key;
     const { bytes, keys } = this.#atPoint;
     if (keys === 0 || this.#bytes - bytes >= POINT_BYTES || this.#keys - keys >= POINT_KEYS) {
-      this.#addPoint();
+      this.#addPoint(entry);
     }
   }
 
-  finish(): Properties {
-    if (this.#keys > this.#atPoint.keys) this.#addPoint();
+  finish(last: KeyBytes): Properties {
+    if (this.#keys > this.#atPoint.keys) this.#addPoint(last);
     return { "tikv.range_index": concatBytes(this.#points) };
   }
 
-  #addPoint(): void {
-    const key = keyToBytes(this.#lastKey);
+  #addPoint({ keys, keyStart, keyEnd }: KeyBytes): void {
+    const key = keys.slice(keyStart, keyEnd);
     this.#points.push(u64(key.length), key, u64(this.#bytes), u64(this.#keys));
     this.#atPoint = { bytes: this.#bytes, keys: this.#keys };
   }

@@ -2,17 +2,12 @@
  * Reads an SST file block by block. Whatever is damaged, or uses a feature that TiKV's backups
  * do not, throws a `BrError` that names the file and the cause.
  */
-import {
-  EMPTY_KEY,
-  equalBytes,
-  type Key,
-  keyFromBytes,
-  keyFromRange,
-} from "../../../../engine/base/bytes.ts";
+import { EMPTY_KEY, equalBytes, type Key, keyFromBytes } from "../../../../engine/base/bytes.ts";
 import { readVarint } from "../../../../engine/base/varint.ts";
 import { DATA_LOSS, INVALID_ARGUMENT } from "../../../../engine/protocol/status.ts";
 import { lz4Decompress } from "../../../../engine/storage/table/lz4.ts";
-import { BrError, type Decompressors } from "../ports.ts";
+import { BrError, type Codecs } from "../ports.ts";
+import { BlockCursor, SstCursor } from "./cursors.ts";
 import {
   blockChecksum,
   BYTEWISE_COMPARATOR,
@@ -20,17 +15,15 @@ import {
   CRC32C_TYPE,
   FOOTER_BYTES,
   type Handle,
-  KEY_SUFFIX_BYTES,
   MAGIC,
   PROPERTIES,
-  PUT_TYPE,
   readFixed32,
   TRAILER_BYTES,
   VERSION_OFFSET,
 } from "./format.ts";
 
 const [OLDEST_VERSION, NEWEST_VERSION] = [2, 5];
-export const MAX_BLOCK_BYTES: number = 64 << 20;
+const MAX_BLOCK_BYTES = 64 << 20;
 const CHECKSUM_NAMES = ["none", "CRC-32C", "xxHash", "xxHash64", "XXH3"];
 const CODEC_NAMES = ["none", "Snappy", "zlib", "bzip2", "LZ4", "LZ4HC", "Xpress", "zstd"];
 const CODECS: readonly number[] = Object.values(Codec);
@@ -52,12 +45,6 @@ export const sourceOf = (bytes: Uint8Array): SstSource => ({
   read: (offset, length) => Promise.resolve(bytes.subarray(offset, offset + length)),
 });
 
-export interface SstEntry {
-  readonly key: Key;
-  /** A view of the file or of a block. */
-  readonly value: Uint8Array;
-}
-
 interface DataBlock extends Handle {
   /** No key of the block is above it. */
   readonly limit: Key;
@@ -67,21 +54,17 @@ export class SstReader {
   readonly name: string;
   blocks: readonly DataBlock[] = [];
   readonly #source: SstSource;
-  readonly #decompressors: Decompressors;
+  readonly #codecs: Codecs;
 
-  private constructor(name: string, source: SstSource, decompressors: Decompressors) {
+  private constructor(name: string, source: SstSource, codecs: Codecs) {
     this.name = name;
     this.#source = source;
-    this.#decompressors = decompressors;
+    this.#codecs = codecs;
   }
 
   /** Checks all but the data blocks. */
-  static async open(
-    name: string,
-    source: SstSource,
-    decompressors: Decompressors,
-  ): Promise<SstReader> {
-    const reader = new SstReader(name, source, decompressors);
+  static async open(name: string, source: SstSource, codecs: Codecs): Promise<SstReader> {
+    const reader = new SstReader(name, source, codecs);
     const [metaindex, index] = await reader.#readFooter();
     const properties = await reader.#readProperties(metaindex);
     const isDelta = properties.get("rocksdb.index.value.is.delta.encoded")?.[0] === 1;
@@ -104,24 +87,13 @@ export class SstReader {
     return bytes;
   }
 
-  /** The entries from `start` on. */
-  async *entries(start: Key = EMPTY_KEY): AsyncGenerator<SstEntry, void, undefined> {
-    let previous: Key | undefined;
-    for (const handle of this.blocks) {
-      if (handle.limit < start) continue;
-      const block = await this.#open(handle);
-      while (block.next()) {
-        const length = block.keyLength - KEY_SUFFIX_BYTES;
-        if (length < 0) block.fail();
-        const type = block.key[length]!;
-        if (type !== PUT_TYPE) this.unsupported(`an entry of type ${type}, which is not a put`);
-        const key = keyFromRange(block.key, 0, length);
-        if (previous !== undefined && key <= previous) this.damaged("its keys do not ascend");
-        previous = key;
-        const value = block.value();
-        if (key >= start) yield { key, value };
-      }
-    }
+  /** Over the entries from `start` on. */
+  cursor(start: Key = EMPTY_KEY): SstCursor {
+    const blocks = this.blocks.values().filter(({ limit }) => limit >= start);
+    return new SstCursor(this, start, async () => {
+      const { value: handle } = blocks.next();
+      return handle && this.#open(handle);
+    });
   }
 
   damaged(cause: string): never {
@@ -167,8 +139,7 @@ export class SstReader {
 
   async #readMap(handle: Handle): Promise<ReadonlyMap<string, Uint8Array>> {
     const map = new Map<string, Uint8Array>();
-    for (const block = await this.#open(handle); block.next();)
-      map.set(block.keyText(), block.value());
+    for (const block = await this.#open(handle); block.next();) map.set(block.key, block.value());
     return map;
   }
 
@@ -182,7 +153,7 @@ export class SstReader {
           ? { offset: expected, size: last!.size + block.signedVarint() }
           : block.handle();
       if (offset < expected) block.fail();
-      blocks.push({ offset, size, limit: block.keyText() });
+      blocks.push({ offset, size, limit: block.key });
     }
     return blocks;
   }
@@ -213,71 +184,12 @@ export class SstReader {
     }
     const plain =
       codec === Codec.snappy
-        ? this.#decompressors.snappy(stored)
-        : this.#decompressors.zstd(stored.subarray(length.next));
+        ? this.#codecs.unsnappy(stored)
+        : this.#codecs.unzstd(stored.subarray(length.next), length.value);
     return plain?.length === length.value ? plain : undefined;
   }
 
   #fields(bytes: Uint8Array, where: string): BlockCursor {
     return new BlockCursor(bytes, () => this.damaged(`${where} is malformed`));
-  }
-}
-
-/** Reads entries and varints in order. After `next`, the caller reads the entry's value. */
-class BlockCursor {
-  readonly fail: () => never;
-  /** The current key is its first `keyLength` bytes. */
-  key: Uint8Array = new Uint8Array(64);
-  keyLength = 0;
-  shared = 0;
-  readonly #bytes: Uint8Array;
-  #at = 0;
-  #valueLength = 0;
-
-  constructor(bytes: Uint8Array, fail: () => never) {
-    this.#bytes = bytes;
-    this.fail = fail;
-  }
-
-  next(hasValueLength = true): boolean {
-    const bytes = this.#bytes;
-    if (this.#at >= bytes.length) return false;
-    const shared = (this.shared = this.#varint());
-    const rest = this.#varint();
-    this.#valueLength = hasValueLength ? this.#varint() : 0;
-    if (shared > this.keyLength || this.#at + rest + this.#valueLength > bytes.length) this.fail();
-    if (shared + rest > this.key.length) {
-      const larger = new Uint8Array(2 * (shared + rest));
-      larger.set(this.key);
-      this.key = larger;
-    }
-    for (let i = 0; i < rest; i++) this.key[shared + i] = bytes[this.#at + i]!;
-    this.#at += rest;
-    this.keyLength = shared + rest;
-    return true;
-  }
-
-  keyText(): Key {
-    return keyFromRange(this.key, 0, this.keyLength);
-  }
-
-  value(): Uint8Array {
-    return this.#bytes.subarray(this.#at, (this.#at += this.#valueLength));
-  }
-
-  handle(): Handle {
-    return { offset: this.#varint(), size: this.#varint() };
-  }
-
-  signedVarint(): number {
-    const zigzag = this.#varint();
-    return zigzag % 2 === 0 ? zigzag / 2 : -(zigzag + 1) / 2;
-  }
-
-  #varint(): number {
-    const read = readVarint(this.#bytes, this.#at);
-    if (!read.ok) return this.fail();
-    this.#at = read.next;
-    return read.value;
   }
 }

@@ -1,14 +1,10 @@
-/** Writes an SST file in memory as RocksDB's `SstFileWriter` does: format version 2, with LZ4. */
+/** Writes an SST file in memory as RocksDB's `SstFileWriter` does: format version 2, with zstd. */
 import { assert } from "../../../../engine/base/assert.ts";
-import {
-  concatBytes,
-  EMPTY_KEY,
-  Key,
-  keyToBytes,
-  writeKey,
-} from "../../../../engine/base/bytes.ts";
+import { ByteWriter } from "../../../../engine/base/byte-writer.ts";
+import { concatBytes, EMPTY_BYTES, Key, keyToBytes } from "../../../../engine/base/bytes.ts";
 import { MAX_VARINT_BYTES, writeVarint } from "../../../../engine/base/varint.ts";
-import { lz4Bound, Lz4Compressor } from "../../../../engine/storage/table/lz4.ts";
+import { EntryBytes, orderAt, sharedBytes } from "../../../../engine/storage/table/entry-bytes.ts";
+import type { Codecs } from "../ports.ts";
 import {
   blockChecksum,
   BYTEWISE_COMPARATOR,
@@ -24,39 +20,44 @@ import {
 } from "./format.ts";
 import { type Properties, RangeIndex } from "./properties.ts";
 
-const BLOCK_BYTES = 32 << 10;
+/** Each call of zstd has a fixed cost, which would be a third of the work on half this size. */
+const BLOCK_BYTES = 64 << 10;
 const RESTART_INTERVAL = 16;
 const FORMAT_VERSION = 2;
 const UNKNOWN_FAMILY = 2 ** 31 - 1;
 /** The type and sequence number 0. */
-const PUT_SUFFIX = String.fromCharCode(PUT_TYPE).padEnd(8, "\0");
+const PUT_SUFFIX = Uint8Array.of(PUT_TYPE, 0, 0, 0, 0, 0, 0, 0);
 
 export class SstWriter {
   count = 0;
   readonly #blockBytes: number;
   readonly #chunks: Uint8Array[] = [];
-  readonly #data = new BlockBuilder(RESTART_INTERVAL);
-  readonly #index = new BlockBuilder(1);
-  readonly #compressor = new Lz4Compressor();
+  readonly #data = new BlockBuilder(RESTART_INTERVAL, PUT_SUFFIX);
+  readonly #index = new BlockBuilder(1, PUT_SUFFIX);
+  readonly #zstd: Codecs["zstd"];
   readonly #ranges = new RangeIndex();
-  #lastKey = EMPTY_KEY;
+  /** Has the last key. */
+  readonly #last = new EntryBytes();
   #size = 0;
   #keyBytes = 0;
   #valueBytes = 0;
 
-  constructor(blockBytes: number = BLOCK_BYTES) {
+  constructor({ zstd }: Codecs, blockBytes: number = BLOCK_BYTES) {
+    this.#zstd = zstd;
     this.#blockBytes = blockBytes;
   }
 
-  /** Borrows `value`. */
-  add(key: Key, value: Uint8Array): void {
-    assert(this.count === 0 || key > this.#lastKey, "the keys of an SST file ascend");
-    this.#lastKey = key;
-    this.#data.add(key + PUT_SUFFIX, value);
-    this.#ranges.add(key, value.length);
+  /** Borrows `entry`. */
+  add(entry: EntryBytes): void {
+    const last = this.#last;
+    const shared = sharedBytes(last, entry);
+    assert(this.count === 0 || orderAt(last, entry, shared) < 0, "the keys of an SST file ascend");
+    last.copyKey(entry, shared);
+    this.#data.add(entry, shared);
+    this.#ranges.add(entry);
     this.count += 1;
-    this.#keyBytes += key.length + PUT_SUFFIX.length;
-    this.#valueBytes += value.length;
+    this.#keyBytes += last.keyEnd + PUT_SUFFIX.length;
+    this.#valueBytes += entry.valueEnd - entry.valueStart;
     if (this.#data.size >= this.#blockBytes) this.#endDataBlock();
   }
 
@@ -65,13 +66,16 @@ export class SstWriter {
     assert(this.count > 0, "RocksDB refuses an SST file without entries");
     if (this.#data.count > 0) this.#endDataBlock();
     const [dataBytes, blocks] = [this.#size, this.#index.count];
-    const index = this.#append(this.#index.finish(), Codec.none);
+    const index = this.#append(Codec.none, this.#index.finish());
     const metaindex = new BlockBuilder(1);
-    const properties = this.#properties(dataBytes, blocks, { ...this.#ranges.finish(), ...more });
-    metaindex.add(PROPERTIES, this.#append(properties, Codec.none));
+    const properties = this.#properties(dataBytes, blocks, {
+      ...this.#ranges.finish(this.#last),
+      ...more,
+    });
+    metaindex.addNamed(PROPERTIES, this.#append(Codec.none, properties));
     const footer = new Uint8Array(FOOTER_BYTES);
     footer[0] = CRC32C_TYPE;
-    footer.set(concatBytes([this.#append(metaindex.finish(), Codec.none), index]), 1);
+    footer.set(concatBytes([this.#append(Codec.none, metaindex.finish()), index]), 1);
     writeFixed32(FORMAT_VERSION, footer, VERSION_OFFSET);
     footer.set(MAGIC, FOOTER_BYTES - MAGIC.length);
     return concatBytes([...this.#chunks, footer]);
@@ -79,21 +83,18 @@ export class SstWriter {
 
   #endDataBlock(): void {
     const plain = this.#data.finish();
-    const packed = new Uint8Array(MAX_VARINT_BYTES + lz4Bound(plain.length));
-    const start = writeVarint(plain.length, packed, 0);
-    const size = start + this.#compressor.compress(plain, packed.subarray(start));
+    const packed = this.#zstd(plain);
     const handle =
-      size < plain.length - (plain.length >> 3)
-        ? this.#append(packed.subarray(0, size), Codec.lz4)
-        : this.#append(plain, Codec.none);
-    this.#index.add(this.#lastKey + PUT_SUFFIX, handle);
+      packed.length < plain.length - (plain.length >> 3)
+        ? this.#append(Codec.zstd, varints(plain.length), packed)
+        : this.#append(Codec.none, plain);
+    this.#index.addNamed(this.#last.key, handle);
   }
 
-  /** Returns the block's handle. */
-  #append(block: Uint8Array, codec: number): Uint8Array {
-    const size = block.length;
-    const sealed = new Uint8Array(size + TRAILER_BYTES);
-    sealed.set(block);
+  /** Appends the block that consists of `parts`, and returns its handle. */
+  #append(codec: number, ...parts: readonly Uint8Array[]): Uint8Array {
+    const sealed = concatBytes([...parts, new Uint8Array(TRAILER_BYTES)]);
+    const size = sealed.length - TRAILER_BYTES;
     sealed[size] = codec;
     writeFixed32(blockChecksum(sealed, { offset: 0, size }), sealed, size + 1);
     this.#chunks.push(sealed);
@@ -107,7 +108,7 @@ export class SstWriter {
       ["block.based.table.index.type", new Uint8Array(4)],
       ["column.family.id", varints(UNKNOWN_FAMILY)],
       ["comparator", keyToBytes(Key(BYTEWISE_COMPARATOR))],
-      ["compression", keyToBytes(Key("LZ4"))],
+      ["compression", keyToBytes(Key("ZSTD"))],
       ["data.size", varints(dataBytes)],
       ["external_sst_file.global_seqno", new Uint8Array(8)],
       ["external_sst_file.version", Uint8Array.of(2, 0, 0, 0)],
@@ -117,9 +118,9 @@ export class SstWriter {
       ["raw.key.size", varints(this.#keyBytes)],
       ["raw.value.size", varints(this.#valueBytes)],
     ];
-    const block = new BlockBuilder(sorted.length);
-    for (const [name, value] of sorted) block.add(`rocksdb.${name}`, value);
-    for (const name of Object.keys(ofTikv).sort()) block.add(name, ofTikv[name]!);
+    const block = new BlockBuilder(1);
+    for (const [name, value] of sorted) block.addNamed(`rocksdb.${name}`, value);
+    for (const name of Object.keys(ofTikv).sort()) block.addNamed(name, ofTikv[name]!);
     return block.finish();
   }
 }
@@ -131,50 +132,50 @@ function varints(...values: readonly number[]): Uint8Array {
 }
 
 class BlockBuilder {
-  size = 0;
   count = 0;
   readonly #interval: number;
-  #bytes = new Uint8Array(1024);
+  readonly #suffix: Uint8Array;
+  readonly #out = new ByteWriter();
   #restarts: number[] = [];
-  #lastKey = "";
 
-  constructor(restartInterval: number) {
+  /** `suffix` follows each key. */
+  constructor(restartInterval: number, suffix: Uint8Array = EMPTY_BYTES) {
     this.#interval = restartInterval;
+    this.#suffix = suffix;
   }
 
-  add(key: string, value: Uint8Array): void {
-    const last = this.#lastKey;
-    let shared = 0;
-    if (this.count % this.#interval === 0) this.#restarts.push(this.size);
-    else
-      while (shared < last.length && last.charCodeAt(shared) === key.charCodeAt(shared)) shared++;
-    const bytes = this.#reserve(3 * MAX_VARINT_BYTES + key.length + value.length);
-    let at = writeVarint(shared, bytes, this.size);
-    at = writeVarint(key.length - shared, bytes, at);
-    at = writeVarint(value.length, bytes, at);
-    at = writeKey(key.slice(shared) as Key, bytes, at);
-    bytes.set(value, at);
-    this.size = at + value.length;
-    this.count += 1;
-    this.#lastKey = key;
+  get size(): number {
+    return this.#out.length;
+  }
+
+  /** The key has `common` bytes in common with the previous one. */
+  add({ keys, keyStart, keyEnd, values, valueStart, valueEnd }: EntryBytes, common: number): void {
+    const out = this.#out;
+    const isRestart = this.count++ % this.#interval === 0;
+    if (isRestart) this.#restarts.push(out.length);
+    const shared = isRestart ? 0 : common;
+    let at = out.reserve(3 * MAX_VARINT_BYTES);
+    at = writeVarint(shared, out.bytes, at);
+    at = writeVarint(keyEnd - keyStart - shared + this.#suffix.length, out.bytes, at);
+    out.length = writeVarint(valueEnd - valueStart, out.bytes, at);
+    out.copy(keys, keyStart + shared, keyEnd);
+    out.copy(this.#suffix);
+    out.copy(values, valueStart, valueEnd);
+  }
+
+  addNamed(key: string, value: Uint8Array): void {
+    this.add(new EntryBytes().set(key as Key, value), 0);
   }
 
   /** The block, which is valid until the next `add`. The builder is empty again. */
   finish(): Uint8Array {
-    const words = [...this.#restarts, this.#restarts.length];
-    const bytes = this.#reserve(4 * words.length);
-    for (const [i, word] of words.entries()) writeFixed32(word, bytes, this.size + 4 * i);
-    const block = bytes.subarray(0, this.size + 4 * words.length);
-    [this.size, this.count, this.#restarts] = [0, 0, []];
-    return block;
-  }
-
-  #reserve(more: number): Uint8Array {
-    if (this.size + more > this.#bytes.length) {
-      const larger = new Uint8Array(2 * (this.size + more));
-      larger.set(this.#bytes.subarray(0, this.size));
-      this.#bytes = larger;
+    const out = this.#out;
+    for (const word of [...this.#restarts, this.#restarts.length]) {
+      const at = out.reserve(4);
+      out.view.setUint32(at, word, true);
     }
-    return this.#bytes;
+    const block = out.bytes.subarray(0, out.length);
+    [out.length, this.count, this.#restarts] = [0, 0, []];
+    return block;
   }
 }
