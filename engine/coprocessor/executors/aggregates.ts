@@ -21,7 +21,7 @@ import { addInts, asSigned, asUnsigned, fitsInt64, type Int, intOf } from "../ty
 import type { Value, ValueOf } from "../types/value.ts";
 import type { Batch } from "./batch.ts";
 import { type Ahead, aheadOf } from "./offload.ts";
-import { compileIn, fixedWorkOf, type Scope } from "./scope.ts";
+import { binaryColumnOf, compileIn, fixedWorkOf, type Scope } from "./scope.ts";
 
 interface RowCost {
   /** The fixed work of a row. */
@@ -30,6 +30,8 @@ interface RowCost {
 }
 
 interface Accumulator {
+  /** The columns to load before `update`, if not all that the arguments read. */
+  readonly reads?: readonly number[];
   addGroup(): void;
   /** `groups[i]` is the group of the batch's row `i`. */
   update(batch: Batch, groups: readonly number[], budget: EvalBudget, cost: RowCost): Steps;
@@ -61,7 +63,7 @@ export function aggregatesOf(scope: Scope, expr: Expr): readonly Aggregate[] {
   if (expr.tp === ExprType.Count) return [counter()];
   if (args.length !== 1)
     reject(`the aggregate ${name} with ${args.length} arguments is not supported`);
-  const aggregate = { ...accumulatorOf(scope, expr.tp, args[0]!, type), type, reads, work, ahead };
+  const aggregate = { type, reads, work, ahead, ...accumulatorOf(scope, expr.tp, args[0]!, type) };
   return expr.tp === ExprType.Avg ? [counter(), aggregate] : [aggregate];
 }
 
@@ -161,23 +163,49 @@ function overflow(typeName: string): never {
   throw outOfRange(typeName, "sum");
 }
 
-function extreme(
-  { context, meter }: Scope,
-  arg: Expression,
-  type: FieldType,
-  sign: number,
-): Accumulator {
+function extreme(scope: Scope, arg: Expression, type: FieldType, sign: number): Accumulator {
+  const { context, meter } = scope;
   const kind = kindOf(type);
   // Unlike ORDER BY, MIN and MAX compare an ENUM or SET by its name.
   const isByName = type.tp === MysqlType.Enum || type.tp === MysqlType.Set;
   const compare = comparatorOf(isByName ? "bytes" : kind, type, context);
   const keyOf = (value: NonNullable<Value>): NonNullable<Value> =>
     isByName ? hybridBytes(value as Int, arg.type) : value;
-  return fold<Kind>(readAs(arg, kind, context), (best, value) => {
+  const better = (best: Value, value: NonNullable<Value>): Value => {
     if (best !== null && sign * compare(keyOf(value), keyOf(best)) <= 0) return best;
     meter.release(best);
     return meter.retain(value);
-  });
+  };
+  const column = binaryColumnOf(scope, arg, type);
+  return column === undefined
+    ? fold<Kind>(readAs(arg, kind, context), better)
+    : extremeString(column, sign, better);
+}
+
+/** Decodes only the values whose stored bytes do not show that they lose. */
+function extremeString(
+  column: number,
+  sign: number,
+  better: (best: Value, value: string) => Value,
+): Accumulator {
+  const states: Value[] = [];
+  return {
+    reads: [],
+    addGroup: () => void states.push(null),
+    *update(batch, groups, budget, { work }) {
+      const { source, rows, count } = batch;
+      if (source?.compareBytes === undefined) batch.load([column]);
+      for (let i = 0; i < count; i++) {
+        const best = states[groups[i]!] as string | null;
+        if (best === null || source?.compareBytes?.(column, rows[i]!, best) !== -sign) {
+          const value = (batch.loadOne(column, rows[i]!) ?? null) as string | null;
+          if (value !== null) states[groups[i]!] = better(best, value);
+        }
+        if (budget.endRow(work)) yield;
+      }
+    },
+    result: (group) => states[group]!,
+  };
 }
 
 function first({ context, meter }: Scope, arg: Expression, type: FieldType): Accumulator {

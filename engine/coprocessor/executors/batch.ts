@@ -13,6 +13,8 @@ export interface ColumnSource {
   decode(offset: number, rows: readonly number[], count: number, into: Column): void;
   /** Appends a string that is stored as it is. False if the value must be decoded. */
   copyBytes?(offset: number, row: number, out: ByteWriter): boolean;
+  /** `orderByFirstDifference` for a string that is stored as it is. 0 if it must be decoded. */
+  compareBytes?(offset: number, row: number, other: string): number;
 }
 
 /**

@@ -9,6 +9,11 @@ export class Least<T> {
     this.#compare = compare;
   }
 
+  /** Once no item can be added without displacing one: the greatest. */
+  get bound(): T | undefined {
+    return this.items.length < this.#limit ? undefined : this.items[0];
+  }
+
   admits(item: T): boolean {
     const { items } = this;
     return items.length < this.#limit || (items.length > 0 && this.#compare(item, items[0]!) < 0);

@@ -2,10 +2,12 @@
 import { type Expr, ScalarFuncSig } from "../../protocol/gen/tipb.ts";
 import { compileExpression } from "../compile/expressions.ts";
 import type { EvalContext } from "../evaluation/context.ts";
+import type { Expression } from "../expression/expression.ts";
 import { groupKeyOf } from "../expression/ordering.ts";
 import { reject } from "../failure.ts";
 import type { Meter } from "../meter.ts";
-import type { FieldType } from "../types/field-type.ts";
+import { collationOf } from "../text/collation.ts";
+import { type FieldType, kindOf } from "../types/field-type.ts";
 import type { Columns, Value } from "../types/value.ts";
 import { type Ahead, aheadOf, offloadable, type RowExpression } from "./offload.ts";
 
@@ -19,6 +21,16 @@ export interface Scope {
 export function compileIn({ types, context }: Scope, expr: Expr | undefined): RowExpression {
   if (expr === undefined) return reject("an executor lacks an expression");
   return offloadable(compileExpression(expr, types, context), expr, types, context);
+}
+
+/** The column that `expression` refers to, if its strings are compared as bytes under `type`. */
+export function binaryColumnOf(
+  { context }: Scope,
+  { column, kind }: Expression,
+  type: FieldType,
+): number | undefined {
+  if (column === undefined || kind !== "bytes" || kindOf(type) !== "bytes") return undefined;
+  return collationOf(type.collate, context.ports).binary ? column : undefined;
 }
 
 /** Per row: of a column, and of a function call. */

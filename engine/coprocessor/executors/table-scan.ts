@@ -14,6 +14,7 @@ import { HANDLE_AT, TABLE_ID_AT } from "../codec/table-keys.ts";
 import { reject } from "../failure.ts";
 import type { ReadOptions } from "../../mvcc/read/point.ts";
 import type { Pairs } from "../../mvcc/read/pairs.ts";
+import { orderByFirstDifference } from "../text/collation.ts";
 import type { FieldType } from "../types/field-type.ts";
 import { intOf } from "../types/integer.ts";
 import type { Column, Value } from "../types/value.ts";
@@ -79,6 +80,12 @@ export class TableRows implements ColumnSource {
     const cell = this.cellAt(offset, row);
     if (cell !== undefined) out.copy(this.#pairs.buffers[row]!, cell.start, cell.end);
     return cell !== undefined;
+  }
+
+  compareBytes(offset: number, row: number, other: string): number {
+    const cell = this.cellAt(offset, row);
+    if (cell === undefined) return 0;
+    return orderByFirstDifference(this.#pairs.buffers[row]!, cell.start, cell.end, other);
   }
 
   /** Where the row's buffer has the value as a cell, if it does. Valid until the next call. */

@@ -9,7 +9,14 @@ import type { Value } from "../types/value.ts";
 import { Batch, BATCH_ROWS, type Executor } from "./batch.ts";
 import { Least } from "./least.ts";
 import { type Ahead, aheadOf, type RowExpression } from "./offload.ts";
-import { compileIn, fixedWorkOf, Grouping, type GroupKey, type Scope } from "./scope.ts";
+import {
+  binaryColumnOf,
+  compileIn,
+  fixedWorkOf,
+  Grouping,
+  type GroupKey,
+  type Scope,
+} from "./scope.ts";
 
 /** The sort keys, the row's number, and the row's columns. */
 type Entry = Value[];
@@ -24,6 +31,8 @@ export class TopN implements Executor {
   readonly #meter: Meter;
   readonly #output: Batch;
   readonly #rowWork: number;
+  /** Set if the stored bytes of the first key can rule out a row. `sign` is -1 if it descends. */
+  readonly #leading: { readonly column: number; readonly sign: number } | undefined;
   /** Taken from the heap, greatest first. */
   readonly #sorted: Entry[] = [];
   #partition: GroupKey | undefined;
@@ -48,6 +57,12 @@ export class TopN implements Executor {
       0,
     );
     const comparators = this.#keys.map(({ kind, type }) => comparatorOf(kind, type, scope.context));
+    const [first] = this.#keys;
+    // Other expressions must be evaluated for their errors and warnings.
+    const isPlain =
+      partitionBy.length === 0 && this.#keys.every(({ column }) => column !== undefined);
+    const column = first && isPlain ? binaryColumnOf(scope, first, first.type) : undefined;
+    this.#leading = column === undefined ? undefined : { column, sign: orderBy[0]!.desc ? -1 : 1 };
     this.#heap = new Least(Number(limit), (a, b) => {
       for (let i = 0; i < comparators.length; i++) {
         const x = a[i] ?? null;
@@ -60,6 +75,7 @@ export class TopN implements Executor {
   }
 
   *push(batch: Batch): Steps<Batch> {
+    if (this.#dropLate(batch)) yield;
     const { columns, rows, count } = batch;
     const keys = this.#keys;
     for (const { reads } of keys) batch.load(reads);
@@ -85,6 +101,26 @@ export class TopN implements Executor {
     this.#output.count = 0;
     yield* this.#emit(BATCH_ROWS);
     return this.#output.reset(this.#output.count);
+  }
+
+  /**
+   * Drops rows that come after all of a full heap, before their keys become strings. True if the
+   * caller must pause.
+   */
+  #dropLate(batch: Batch): boolean {
+    const { source, rows, count } = batch;
+    const bound = this.#heap.bound?.[0];
+    if (
+      this.#leading === undefined ||
+      typeof bound !== "string" ||
+      source?.compareBytes === undefined
+    )
+      return false;
+    const { column, sign } = this.#leading;
+    batch.count = 0;
+    for (let i = 0; i < count; i++)
+      if (source.compareBytes(column, rows[i]!, bound) !== sign) rows[batch.count++] = rows[i]!;
+    return this.#meter.budget.endRow((count - batch.count) * this.#rowWork);
   }
 
   #add(probe: Entry, batch: Batch, row: number): void {

@@ -55,6 +55,27 @@ const PADDED: Collation = {
   padded: true,
 };
 
+const SPACE = 0x20;
+
+/**
+ * The order of `bytes[start, end)` and `other` in every `binary` collation, as -1 or 1, if the
+ * first byte in which they differ decides it. Otherwise 0: that byte may be padding, or there is
+ * none.
+ */
+export function orderByFirstDifference(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  other: Bytes,
+): number {
+  for (let i = 0, most = Math.min(end - start, other.length); i < most; i++) {
+    const ours = bytes[start + i]!;
+    const theirs = other.charCodeAt(i);
+    if (ours !== theirs) return Math.max(ours, theirs) === SPACE ? 0 : ours < theirs ? -1 : 1;
+  }
+  return 0;
+}
+
 /** An id that is not negative means that TiDB's new collations are off: all compare as bytes. */
 export function collationOf(wireId: number, ports: EvalPorts): Collation {
   if (wireId >= 0) return UNPADDED;
