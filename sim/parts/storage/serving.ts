@@ -6,7 +6,12 @@ import { type ImportRequest, IsolationLevel, Op } from "../../../engine/protocol
 import { Region as Descriptor } from "../../../engine/protocol/gen/metapb.ts";
 import type { TikvCall, TikvReply } from "../../../engine/protocol/services.ts";
 import { evaluate } from "../../../engine/raw/command.ts";
-import { commandsOf, type RawWrite, writeReply } from "../../../engine/raw/request.ts";
+import {
+  commandsOf,
+  emptyWriteError,
+  type RawWrite,
+  writeReply,
+} from "../../../engine/raw/request.ts";
 import type { DiskOperation } from "../../../engine/storage/disk.ts";
 import { buildTable } from "../../../engine/storage/lsm/jobs/unwritten.ts";
 import { Pin } from "../../../engine/storage/lsm/pin.ts";
@@ -37,6 +42,8 @@ export function write(node: Node, region: Region, call: TikvCall, isCopy: boolea
     const view = stackView(stackOf(node.state), node.tables);
     if (region.isRaw) {
       const [raw, seconds] = [call as RawWrite, Math.floor(model.nowMs / 1000)];
+      const error = emptyWriteError(raw);
+      if (error !== undefined) return writeReply(raw.method, error).response;
       const made = commandsOf(raw, MODE, seconds);
       const operations: KvOperation[] = [];
       const target = { get: view.get.bind(view), perform: operations.push.bind(operations) };

@@ -255,6 +255,7 @@ for (const [title, scenario, seed] of [
   ["a heartbeat does not belong to another call's prewrite", "service", "1303300056"],
   ["a probe keeps the stores that an ordered change needs", "raft-groups", "1303300181"],
   ["a node writes no table before its identity", "mvcc-storage", "1303300036"],
+  ["a node refuses an empty raw batch, as a store does", "mvcc-storage", "9"],
   ["a damaged replica may miss a merge and a split", "rare-states", "6265800078"],
   ["a leader may forget writes in the step in which it finds damage", "rare-states", "6265800257"],
 ] as const) {
