@@ -38,7 +38,8 @@ const CALLS: readonly (readonly [Matter, prefix: string, owner: object, keys: st
   ["clock", "performance.", performance, ["now"]],
   ["clock", "process.hrtime.", process.hrtime, ["bigint"]],
   ["clock", "process.", process, ["hrtime", "uptime"]],
-  ["clock", "Temporal.Now.", Temporal.Now, NOW],
+  // Some builds of Node lack `Temporal`.
+  ["clock", "Temporal.Now.", globalThis.Temporal?.Now ?? {}, "Temporal" in globalThis ? NOW : []],
   ["timer", "", globalThis, TIMERS],
   ["timer", "", timers, TIMERS],
   ["timer", "timers/promises.", promised, TIMERS],

@@ -18,13 +18,10 @@ export function timestampOf(text: string): Timestamp | undefined {
 
 function millisecondsOf(text: string): number | undefined {
   const [, date, time, zone] = TIME.exec(text) ?? [];
-  if (time === undefined) return undefined;
-  try {
-    const toMilliseconds = time.slice(0, "00:00:00.000".length);
-    return Temporal.Instant.from(`${date}T${toMilliseconds}${zone}`).epochMilliseconds;
-  } catch {
-    return undefined;
-  }
+  const ms = Date.parse(`${date}T${time}${zone}`);
+  if (Number.isNaN(ms)) return undefined;
+  // `Date.parse` takes the 31st of a shorter month for a day of the next.
+  return new Date(date!).toISOString().startsWith(date!) ? ms : undefined;
 }
 
 export const timeOf = (timestamp: Timestamp): string =>

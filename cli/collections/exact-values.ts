@@ -1,4 +1,5 @@
 /** Reads numbers and times from text, and refuses one that would not arrive as it is written. */
+import { type OffsetAt, offsetSeconds, timeZoneOffsets } from "../../runtime/time-zones.ts";
 import { isDate } from "./tagged-json.ts";
 
 /** What the user has allowed or stated. */
@@ -33,8 +34,9 @@ const DOUBLE_DIGITS = 15;
 /** The limit of `toExponential`. */
 const MAX_PRINTED_DIGITS = 101;
 
-/** By their text, of which there are a bounded number. */
-const offsetsMs = new Map<string, number>();
+const SECONDS_PER_DAY = 86_400;
+/** By their names, of which a command has one. */
+const zones = new Map<string, OffsetAt>();
 
 const significantDigits = (text: string): string =>
   /[1-9](?:\d*[1-9])?/.exec(text.split(/e/i)[0]!.replace(".", ""))?.[0] ?? "";
@@ -100,28 +102,20 @@ export function exactTime(text: string, { timeZone, roundTimes }: Reading): Date
   );
 }
 
-/** A file has few offsets, and `Temporal` takes several times as long as `Date`. */
-function offsetMsOf(zone: string): number {
-  if (!offsetsMs.has(zone)) {
-    try {
-      const epoch = Temporal.Instant.from(`1970-01-01T00:00${/^[+-]/.test(zone) ? zone : "Z"}`);
-      offsetsMs.set(zone, -epoch.epochMilliseconds);
-    } catch {
-      notATime();
-    }
-  }
-  return offsetsMs.get(zone)!;
-}
+const offsetMsOf = (zone: string): number =>
+  /^[+-]/.test(zone) ? 1000 * (offsetSeconds(zone) ?? notATime()) : 0;
 
+/** The time has the offset of the day before or of the day after. */
 function inZone(local: string, timeZone: string): number {
-  try {
-    const options = { disambiguation: "reject" } as const;
-    return Temporal.ZonedDateTime.from(`${local}[${timeZone}]`, options).epochMilliseconds;
-  } catch {
-    throw new BadValue(
-      `occurs twice or never in ${timeZone}, whose clocks change then: write it with its offset`,
-    );
-  }
+  const offsetAt = zones.getOrInsertComputed(timeZone, () => timeZoneOffsets(timeZone)!);
+  const shown = Date.parse(`${local}Z`) / 1000;
+  const around = [shown - SECONDS_PER_DAY, shown + SECONDS_PER_DAY];
+  if (around.some((time) => Number.isNaN(new Date(1000 * time).getTime()))) notATime();
+  const fitting = [...new Set(around.map(offsetAt))].filter((one) => offsetAt(shown - one) === one);
+  if (fitting.length === 1) return 1000 * (shown - fitting[0]!);
+  throw new BadValue(
+    `occurs twice or never in ${timeZone}, whose clocks change then: write it with its offset`,
+  );
 }
 
 function notATime(): never {

@@ -1,9 +1,10 @@
 /**
- * Named time zones for the coprocessor, from the database that Node ships with `Temporal`. A
+ * Named time zones for the coprocessor, from the database that Node ships with `Intl`. A
  * look-up there is slow, so offsets are cached by day. No zone changes its offset twice in one day.
  */
 import { findTransition } from "../../engine/coprocessor/evaluation/zone.ts";
 import type { Zone } from "../../engine/coprocessor/evaluation/zone.ts";
+import { timeZoneOffsets } from "../../runtime/time-zones.ts";
 
 interface Transition {
   readonly at: number;
@@ -22,24 +23,12 @@ const zones = new Map<string, Zone>();
 export function platformZones(name: string): Zone | undefined {
   const known = zones.get(name);
   if (known !== undefined) return known;
-  const found = temporalZone(name.replace(/^posix\//, ""));
-  if (found === undefined) return undefined;
+  const offsetAt = timeZoneOffsets(name.replace(/^posix\//, ""));
+  if (offsetAt === undefined) return undefined;
   if (zones.size >= MAX_CACHED_ZONES) zones.clear();
-  const zone = cachedByDay(found);
+  const zone = cachedByDay({ offsetAt });
   zones.set(name, zone);
   return zone;
-}
-
-function temporalZone(timeZone: string): Zone | undefined {
-  const timeAt = (unixSeconds: number): Temporal.ZonedDateTime =>
-    new Temporal.ZonedDateTime(BigInt(unixSeconds) * 1_000_000_000n, timeZone);
-  try {
-    timeAt(0);
-  } catch (error) {
-    if (error instanceof RangeError) return undefined;
-    throw error;
-  }
-  return { offsetAt: (unixSeconds) => timeAt(unixSeconds).offsetNanoseconds / 1e9 };
 }
 
 function cachedByDay(zone: Zone): Zone {

@@ -57,4 +57,24 @@ test("the needed version, later ones, Bun and Deno are accepted", () => {
   for (const versions of accepted) assert.match(runAs(versions, COMMAND).stdout, /^rutile \d/);
 });
 
+test("a build without Temporal simulates, and reads times and zones", () => {
+  const from = (file: string): string => JSON.stringify(new URL(`dist/${file}`, ROOT).href);
+  const program = `
+    import { simulate } from ${from("bundle/simulation.js")};
+    import { timeOf, timestampOf } from ${from("backup/node/times.js")};
+    import { exactTime } from ${from("cli/collections/exact-values.js")};
+    import { platformZones } from ${from("server/coprocessor/zones.js")};
+    console.log(typeof Temporal);
+    await simulate(async () => {}, { stores: 1, members: 1, faults: [] });
+    console.log(timeOf(timestampOf("2026-03-01T12:29:59+02:00")));
+    console.log(exactTime("2026-03-01 12:00:00-03:30", {}));
+    console.log(exactTime("2026-03-29 03:00:00", { timeZone: "Europe/Berlin" }));
+    console.log(platformZones("Asia/Kolkata").offsetAt(0), platformZones("BST"));`;
+  const args = ["--no-harmony-temporal", "--input-type=module", "-e", program];
+  const { stdout, stderr } = runAs({}, args);
+  const times = ["2026-03-01T10:29:59", "2026-03-01T15:30:00", "2026-03-29T01:00:00"];
+  const lines = ["undefined", ...times.map((time) => `${time}.000Z`), "19800 undefined"];
+  assert.equal(stdout.trimEnd().split("\n"), lines, stderr);
+});
+
 test.run();

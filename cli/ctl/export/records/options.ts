@@ -1,5 +1,6 @@
 /** Checks the options of `ctl import --collection` that say how to read the file. */
 import { TextDecoder } from "node:util";
+import { timeZoneOffsets } from "../../../../runtime/time-zones.ts";
 import type { Reading } from "../../../collections/exact-values.ts";
 import type { LoadedCollection } from "../../../collections/load.ts";
 import { usage } from "../../live/input.ts";
@@ -48,16 +49,10 @@ export function mappingOf(loaded: LoadedCollection, flags: SourceFlags): Mapping
       `--key-fields needs one name for each element of the key of ${name}: [${keyTypes.join(", ")}]`,
     );
   const { timeZone, charset, fromVersion } = flags;
-  if (timeZone !== undefined)
-    demand(
-      "--time-zone needs a name such as UTC or Europe/Berlin, or an offset such as +02:00",
-      () => Temporal.ZonedDateTime.from(`2000-01-01T00:00[${timeZone}]`),
-    );
-  if (charset !== undefined)
-    demand(
-      "--charset needs a name such as windows-1252, shift_jis or utf-16le",
-      () => new TextDecoder(charset),
-    );
+  if (timeZone !== undefined && timeZoneOffsets(timeZone) === undefined)
+    usage("--time-zone needs a name such as UTC or Europe/Berlin, or an offset such as +02:00");
+  if (charset !== undefined && !isCharset(charset))
+    usage("--charset needs a name such as windows-1252, shift_jis or utf-16le");
   if (fromVersion !== undefined && keyFields !== undefined)
     usage("--from-version is for an export, which needs no --key-fields");
   const { version } = declaration.layout.codec;
@@ -87,10 +82,10 @@ function pairsIn(list: string = "", pair: RegExp, needs: string): Map<string, st
   return new Map(matches.map(([, name, value]) => [name!.trim(), value!.trim()]));
 }
 
-function demand(message: string, attempt: () => unknown): void {
+function isCharset(name: string): boolean {
   try {
-    attempt();
+    return new TextDecoder(name).encoding !== "";
   } catch {
-    usage(message);
+    return false;
   }
 }

@@ -30,6 +30,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "recent-map.ts",
       "microtask.ts",
       "clock.ts",
+      "time-zones.ts",
       "timers.ts",
       "periodic.ts",
       "log-queue.ts",
