@@ -8,14 +8,11 @@ import { keyText } from "../core/bytes.ts";
 import { stepOptions } from "../core/collections/batches.ts";
 import { definitionKeyOf } from "../core/collections/layout.ts";
 import { possiblePrefixes, unlessDenied } from "../core/collections/nesting.ts";
-import { decodeDefinition } from "../core/collections/stored-index.ts";
+import { decodeDefinition, isDefinition } from "../core/collections/stored-index.ts";
 import { bypassError, relyOnNoIndex } from "../core/collections/plain-writes.ts";
 import { guarded } from "../core/txn/internal-options.ts";
 import type { ReadOptions } from "../core/reads/snapshot.ts";
-import type { Transaction } from "../core/txn/transaction.ts";
 import type { TxnClient } from "../core/txn/txn-client.ts";
-
-type Target = Transaction | TxnClient;
 
 /** A program may declare a collection for each tenant. */
 const MAX_DECLARED = 4096;
@@ -60,18 +57,13 @@ function prefixesOf(own: readonly Key[], key: Key): readonly Key[] {
 }
 
 /**
- * For the `clear` of a subspace, with the keys of its range, which begin with `bound`. A scan of
- * those costs little beside their deletion, and also finds the collections that this process has
- * not declared.
+ * For the `clear` of a subspace, with the keys of its range. A scan of those costs little beside
+ * their deletion, and also finds the collections that this process has not declared.
  */
 export async function refuseCollectionsAmong(
-  to: Target,
   own: readonly Key[],
   keys: Iterable<{ readonly key: Uint8Array }> | AsyncIterable<{ readonly key: Uint8Array }>,
-  bound: Uint8Array,
-  options: ReadOptions,
 ): Promise<void> {
-  await refuseIndexed(to, prefixesOf(own, keyFromBytes(bound)), options);
   for await (const { key } of keys) {
     const prefix = key.at(-1) === 0xfe ? keyFromBytes(key.subarray(0, -1)) : undefined;
     if (prefix === undefined || possiblePrefixes(prefix).at(-1) !== prefix) continue;
@@ -80,17 +72,18 @@ export async function refuseCollectionsAmong(
   }
 }
 
-async function refuseIndexed(
-  to: Target,
-  prefixes: readonly Key[],
+/** For the deletion of a range on the client, whose keys begin with `bound`. */
+export async function refuseIndexed(
+  client: TxnClient,
+  own: readonly Key[],
+  bound: Uint8Array,
   options: ReadOptions,
 ): Promise<void> {
-  for (const prefix of prefixes) {
+  const read = { ...stepOptions(options), separate: true };
+  for (const prefix of prefixesOf(own, keyFromBytes(bound))) {
     const title = `collection ${keyText(prefix)}`;
-    const key = keyToBytes(definitionKeyOf(prefix));
-    const read = { ...stepOptions(options), ...("commit" in to ? {} : { separate: true }) };
-    const bytes = await to.get(key, read).catch(unlessDenied);
-    const [index] = bytes === undefined ? [] : decodeDefinition(title, bytes).indexes;
+    const bytes = await client.get(keyToBytes(definitionKeyOf(prefix)), read).catch(unlessDenied);
+    const [index] = bytes && isDefinition(bytes) ? decodeDefinition(title, bytes).indexes : [];
     if (index !== undefined) throw bypassError(`bypass the index ${index.name} of ${title}`);
   }
 }

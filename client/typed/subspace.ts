@@ -12,7 +12,7 @@ import type { Transaction } from "../core/txn/transaction.ts";
 import type { PutOptions } from "../core/writes/transaction-options.ts";
 import type { RetryOptions, TxnClient } from "../core/txn/txn-client.ts";
 import type { Side } from "./codec-call.ts";
-import { outsideIndexes, refuseCollectionsAmong } from "./collection-guard.ts";
+import { outsideIndexes, refuseCollectionsAmong, refuseIndexed } from "./collection-guard.ts";
 import type { Codec } from "./codecs.ts";
 import { migrationsOf } from "./migrations.ts";
 import { delayedCalls, inOrder, observerOf, remember, replace } from "./replacing.ts";
@@ -172,17 +172,19 @@ export class Subspace<Key, Value, Input = Value> extends SubspaceReads<Key, Valu
     const own = this.#prefixes;
     checked(to, "delete");
     if ("deleteRange" in to) {
+      await refuseIndexed(to, own, bounds.prefix, options);
       const scan = to.scan({ ...stepOptions(options), ...bounds, keysOnly: true, separate: true });
-      await refuseCollectionsAmong(to, own, scan, bounds.prefix, options);
+      await refuseCollectionsAmong(own, scan);
       return await to.deleteRange(range);
     }
     const earlier = delayedCalls(to);
     if (earlier.length > 0) await Promise.allSettled(earlier);
     const pairs = [];
     for await (const pair of to.scan({ ...range, keysOnly: true })) pairs.push(pair);
-    await refuseCollectionsAmong(to, own, pairs, bounds.prefix, options);
+    await refuseCollectionsAmong(own, pairs);
     const { prefix: _prefix, start: _start, end: _end, ...call } = options;
-    for (const { key } of pairs) await to.delete(key, call);
+    const guarded = outsideIndexes(own, call);
+    for (const { key } of pairs) await to.delete(key, guarded);
     return pairs.length;
   }
 

@@ -7,6 +7,7 @@ import { connect } from "node:tls";
 import * as assert from "uvu/assert";
 import { createAuthority, filesOf, issue } from "../../server/certificates/authority.ts";
 import { type PdRequest, pdRequest } from "../../cli/common/pd-http.ts";
+import { codecs, connectTxn, subspace } from "../../client/index.ts";
 import { METHOD_CLASSES } from "../../engine/access/methods.ts";
 import { hex, Key } from "../../engine/base/bytes.ts";
 import { WatchCreateRequest } from "../../engine/protocol/gen/etcdserverpb.ts";
@@ -260,6 +261,21 @@ test("a user is refused every HTTP route but probes, metrics and versions", asyn
     open.sort((a, b) => (a < b ? -1 : 1)),
     expected.trim().split(/\s+/),
   );
+});
+
+test("a grant on a subspace is enough for all its writes", async () => {
+  const grant = { mode: "both", access: "write", prefix: hex(Key("\x02app\0\x02a\0")) } as const;
+  await change({ action: "grant", name: "writers", grant });
+  const notes = subspace(["app", "a"], { key: ["integer"], value: codecs.text });
+  const { client, close } = connectTxn(`https://${cluster.pd}`, { tls: tlsOf("alice") });
+  try {
+    for (const id of [1, 2, 3]) await notes.put(client, [id], "note");
+    await notes.delete(client, [1]);
+    assert.is(await client.transaction((t) => notes.clear(t, { end: [3] })), 1);
+    assert.is(await notes.clear(client), 1);
+  } finally {
+    await close();
+  }
 });
 
 test("a node with permissions off forwards its caller's name, and one in audit mode only logs", async () => {

@@ -118,6 +118,16 @@ test("a subspace cannot write into a collection that only another process declar
     assert.is(await subspace("elsewhere", types).get(client, [1]), undefined);
   }));
 
+test("a subspace's `clear` in a transaction refuses to bypass an index", () =>
+  cluster.run(async (client, ports) => {
+    const space = subspace(["cleared", "a"], types);
+    await space.put(client, [1], "a");
+    await define(client, "cleared");
+    const clearing = cluster.clientOf(ports).transaction((t) => space.clear(t));
+    await failure(clearing, "misuse", /would bypass the index byMail/);
+    assert.is(await space.get(client, [1]), "a");
+  }));
+
 test("a subspace's transaction does not commit after an index has been registered", () =>
   cluster.run(async (client, ports) => {
     const t = await cluster.clientOf(ports).begin();
