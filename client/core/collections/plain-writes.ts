@@ -17,6 +17,7 @@ import { type Definition, LEASE_TIMESTAMPS } from "./definition.ts";
 import { definitionKeyOf } from "./layout.ts";
 import { unlessDenied } from "./nesting.ts";
 import { isFresh, newestSnapshot } from "./relied-definitions.ts";
+import { ignoringLocks } from "./samples.ts";
 import { decodeDefinition, isDefinition } from "./stored-index.ts";
 
 /** The checks of one transaction by their prefix. A check that has passed is undefined. */
@@ -49,8 +50,12 @@ export function relyOnNoIndex(
   const isUsable = cached !== undefined && isFresh(cluster, cached) && !cached.indexes?.length;
   const condition = {
     lease: isUsable ? cached : NO_LEASE,
-    validate: (backoff: Backoff, commitTs: Timestamp) =>
-      leaseWithoutIndex(parts, prefix, snapshotAt(commitTs), backoff),
+    validate(backoff: Backoff, commitTs: Timestamp) {
+      // A transaction that also deletes the definition would wait for its own lock.
+      const isLocked = parts.buffer.overrides(definitionKeyOf(prefix));
+      const snapshot = isLocked ? ignoringLocks(cluster, commitTs) : snapshotAt(commitTs);
+      return leaseWithoutIndex(parts, prefix, snapshot, backoff);
+    },
   };
   conditions.push(condition);
   checks.set(prefix, undefined);

@@ -128,6 +128,18 @@ test("a subspace's `clear` in a transaction refuses to bypass an index", () =>
     assert.is(await space.get(client, [1]), "a");
   }));
 
+test("a subspace's transaction that deletes a definition commits after its lease", () =>
+  cluster.run(async (client, ports) => {
+    await collection("reset", types).put(client, [1], "a");
+    const space = subspace("reset", types);
+    const t = await client.begin();
+    for await (const { key } of t.scan({ prefix: "\x02reset\0" })) await t.delete(key);
+    await space.put(t, [2], "b");
+    await ports.clock.sleep(1500, undefined);
+    await t.commit();
+    assert.equal([await space.get(client, [1]), await space.get(client, [2])], [undefined, "b"]);
+  }));
+
 test("a subspace's transaction does not commit after an index has been registered", () =>
   cluster.run(async (client, ports) => {
     const t = await cluster.clientOf(ports).begin();
