@@ -4,13 +4,14 @@
  * from key to key, so it looks only for those that this process has declared with an index.
  */
 import { type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
+import { PROBE_SOURCE } from "../../engine/protocol/request-source.ts";
 import { keyText } from "../core/bytes.ts";
 import { stepOptions } from "../core/collections/batches.ts";
 import { definitionKeyOf } from "../core/collections/layout.ts";
 import { possiblePrefixes, unlessDenied } from "../core/collections/nesting.ts";
 import { decodeDefinition, isDefinition } from "../core/collections/stored-index.ts";
 import { bypassError, relyOnNoIndex } from "../core/collections/plain-writes.ts";
-import { guarded } from "../core/txn/internal-options.ts";
+import { fromSource, guarded } from "../core/txn/internal-options.ts";
 import type { ReadOptions } from "../core/reads/snapshot.ts";
 import type { TxnClient } from "../core/txn/txn-client.ts";
 
@@ -79,7 +80,7 @@ export async function refuseIndexed(
   bound: Uint8Array,
   options: ReadOptions,
 ): Promise<void> {
-  const read = { ...stepOptions(options), separate: true };
+  const read = { ...stepOptions(options), separate: true, ...fromSource(PROBE_SOURCE) };
   for (const prefix of prefixesOf(own, keyFromBytes(bound))) {
     const title = `collection ${keyText(prefix)}`;
     const bytes = await client.get(keyToBytes(definitionKeyOf(prefix)), read).catch(unlessDenied);

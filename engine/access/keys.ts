@@ -4,8 +4,13 @@ import { type KeyMode, keyspaceOf, keyspaceRange, stripPrefix } from "../base/ke
 import { EVERYWHERE, type KeyRange } from "../base/range.ts";
 import { decodeKey } from "../mvcc/keys.ts";
 import type { ChangeDataRequest } from "../protocol/gen/cdcpb.ts";
-import { APIVersion, type CheckTxnStatusRequest } from "../protocol/gen/kvrpcpb.ts";
+import {
+  APIVersion,
+  type CheckTxnStatusRequest,
+  type GetRequest,
+} from "../protocol/gen/kvrpcpb.ts";
 import { mapRequestKeys } from "../protocol/message-keys.ts";
+import { PROBE_SOURCE } from "../protocol/request-source.ts";
 import type { TikvCall } from "../protocol/services.ts";
 import { columnFamily } from "../raw/request.ts";
 import { type Access, covers, type Rights } from "./rights.ts";
@@ -31,6 +36,7 @@ export function checkKeys(rights: Rights, access: Access, call: TikvCall): Verdi
   if (beyond !== undefined) range(beyond);
 
   if (denial !== undefined) {
+    if (method === "KvGet" && isProbe(rights, request)) return { ...denial, isExpected: true };
     const query = method === "KvCheckTxnStatus" ? statusQuery(rights, request) : undefined;
     return query === undefined ? denial : { type: "allowed", request: query };
   }
@@ -54,6 +60,15 @@ export function checkSubscription(rights: Rights, request: ChangeDataRequest): V
     ? { type: "allowed", request }
     : denialOf(rights, "read", "transactional", range, rights.needsKeyspace);
 }
+
+/**
+ * A subspace's write asks for the definition of a collection under each shorter prefix. Only such a
+ * key above one of the user's own grants counts, so that the mark cannot hide another attempt.
+ */
+const isProbe = ({ transactional }: Rights, { context, key }: GetRequest): boolean =>
+  context?.requestSource === PROBE_SOURCE &&
+  key.endsWith("\xfe") &&
+  transactional.write.some(({ start }) => start.startsWith(key.slice(0, -1)));
 
 /** What a request can read or write beyond the keys that it names. */
 function reachOf({ method, request }: TikvCall, isV2: boolean): KeyRange | undefined {

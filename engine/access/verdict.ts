@@ -25,6 +25,8 @@ export interface Denial {
   readonly keys: string;
   /** The likely cause. */
   readonly hint?: string;
+  /** The client does without this call, so the audit log omits it. */
+  readonly isExpected?: true;
 }
 
 const UNDECIDED = "this node has no current access policy";

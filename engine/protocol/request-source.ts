@@ -8,6 +8,9 @@ export const BACKUP_SOURCE = "backup";
 /** Marks the `CheckSecondaryLocks` of a store that finishes an expired asynchronous commit. */
 export const FINISHER_SOURCE = "finisher";
 
+/** Marks the get by which a subspace looks for a collection above it. It does without an answer. */
+export const PROBE_SOURCE = "probe";
+
 export const isBackupScan = ({ method, request }: TikvCall): boolean =>
   (method === "KvScan" && request.file !== undefined) ||
   ((method === "KvScan" || method === "RawScan") &&

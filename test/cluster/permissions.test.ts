@@ -14,6 +14,7 @@ import { WatchCreateRequest } from "../../engine/protocol/gen/etcdserverpb.ts";
 import { Context, KvPair, Mutation } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import { RESOURCE_MANAGER_SERVICE } from "../../engine/protocol/gen/resource_manager.ts";
+import { PROBE_SOURCE } from "../../engine/protocol/request-source.ts";
 import * as services from "../../engine/protocol/services.ts";
 import { CALLERS_HEADER } from "../../server/service/callers-header.ts";
 import { UNCLASSIFIED } from "../../server/access/guard.ts";
@@ -263,16 +264,27 @@ test("a user is refused every HTTP route but probes, metrics and versions", asyn
   );
 });
 
-test("a grant on a subspace is enough for all its writes", async () => {
+test("a grant on a subspace is enough for all its writes, and none is audited", async () => {
   const grant = { mode: "both", access: "write", prefix: hex(Key("\x02app\0\x02a\0")) } as const;
   await change({ action: "grant", name: "writers", grant });
   const notes = subspace(["app", "a"], { key: ["integer"], value: codecs.text });
   const { client, close } = connectTxn(`https://${cluster.pd}`, { tls: tlsOf("alice") });
+  const refusals = (): string[] => logged.filter((line) => line.startsWith("audit: refused"));
+  logged.length = 0;
   try {
     for (const id of [1, 2, 3]) await notes.put(client, [id], "note");
     await notes.delete(client, [1]);
     assert.is(await client.transaction((t) => notes.clear(t, { end: [3] })), 1);
     assert.is(await notes.clear(client), 1);
+    assert.equal(refusals(), []);
+    const marked = { ...context, requestSource: PROBE_SOURCE };
+    for (const fields of [
+      { context, key: "\x02app\0\xfe" },
+      { context: marked, key: "\x02app\0x" },
+      { context: marked, key: "\x02other\0\xfe" },
+    ])
+      await call("alice", store, TIKV_SERVICE.methods.KvGet, fields);
+    assert.is(refusals().length, 3);
   } finally {
     await close();
   }

@@ -5,6 +5,7 @@
  */
 import type { Key } from "../../../engine/base/bytes.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
+import { PROBE_SOURCE } from "../../../engine/protocol/request-source.ts";
 import { keyText } from "../bytes.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import type { SchemaLease } from "../calls/schema-leases.ts";
@@ -87,7 +88,8 @@ async function leaseWithoutIndex(
   const title = `collection ${keyText(prefix)}`;
   const readTs = snapshot.timestamp;
   const read = async (own: Backoff): Promise<Definition> => {
-    const bytes = await snapshot.getKey(own, key).catch(unlessDenied);
+    const bytes = (await snapshot.getVersion(own, key, false, PROBE_SOURCE).catch(unlessDenied))
+      ?.value;
     // Without a collection, the program may keep anything under that key.
     const stored =
       bytes && isDefinition(bytes) ? decodeDefinition(title, bytes) : { indexes: undefined };

@@ -22,6 +22,7 @@ import {
   ResolveLockRequest,
 } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { Backoff } from "../calls/backoff.ts";
+import { withSource } from "../routing/call-context.ts";
 import { type Cluster, REPEATABLE } from "../routing/cluster.ts";
 import { keyFailure } from "./key-errors.ts";
 import { sendAll } from "../routing/batches.ts";
@@ -265,7 +266,7 @@ export class LockResolver {
     const responses = await sendAll(this.#cluster, backoff, secondaries, (context, keys) => ({
       method: "KvCheckSecondaryLocks",
       request: CheckSecondaryLocksRequest.make({
-        context: { ...context, requestSource: this.#checkSource ?? context.requestSource },
+        context: withSource(context, this.#checkSource),
         keys,
         startVersion,
       }),

@@ -19,6 +19,7 @@ import { misuse } from "../arguments.ts";
 import { Backoff } from "../calls/backoff.ts";
 import { type Bytes, type BytesLike, keyOf } from "../bytes.ts";
 import { type KeyValue, type Pair, withExpiry } from "../bytes.ts";
+import { withSource } from "../routing/call-context.ts";
 import { type Cluster, type Located, type SendOptions, REPEATABLE } from "../routing/cluster.ts";
 import { setConnection } from "../connection.ts";
 import { requireKept } from "../pd/barriers.ts";
@@ -193,7 +194,12 @@ export class Snapshot {
   }
 
   /** The store's response to a get, once no lock is in the way. */
-  async getVersion(backoff: Backoff, key: Key, needCommitTs: boolean): Promise<GetResponse> {
+  async getVersion(
+    backoff: Backoff,
+    key: Key,
+    needCommitTs: boolean,
+    source?: string,
+  ): Promise<GetResponse> {
     const version = this.timestamp;
     if (this.#mayBeFuture) await this.#checkPast(backoff);
     const { direct } = this.#cluster.ports;
@@ -202,10 +208,11 @@ export class Snapshot {
     for (let options = this.#first; ; options = REPEATABLE) {
       const response =
         found ??
-        (await this.#cluster.send(backoff, key, options, (context) => ({
-          method: "KvGet",
-          request: GetRequest.make({ context: this.#seen(context), key, version, needCommitTs }),
-        })));
+        (await this.#cluster.send(backoff, key, options, (given) => {
+          const context = this.#seen(withSource(given, source));
+          const request = GetRequest.make({ context, key, version, needCommitTs });
+          return { method: "KvGet" as const, request };
+        }));
       if (response.error === undefined) {
         if (this.#mayBeCollected) await this.#checkKept(backoff);
         this.#onExpiry?.(key, response.expiresAtMs);

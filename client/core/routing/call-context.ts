@@ -6,6 +6,9 @@ import type { Route } from "./regions.ts";
 
 const MAX_MS = 2 ** 31 - 1;
 
+export const withSource = (context: Context, requestSource: string | undefined): Context =>
+  requestSource === undefined ? context : { ...context, requestSource };
+
 export class CallContexts {
   readonly #ports: Ports;
   /** When the first operation with each signal began. A signal does not tell its deadline. */

@@ -12,6 +12,7 @@ import type { TransactionInternals } from "./internals.ts";
 const EXPIRES_AT: unique symbol = Symbol.for("rutile.expiresAtMs");
 const VIEW: unique symbol = Symbol.for("rutile.view");
 const GUARD: unique symbol = Symbol.for("rutile.guard");
+const SOURCE: unique symbol = Symbol.for("rutile.requestSource");
 
 /** Runs when a write has entered the buffer. The write fails if the result rejects. */
 export type WriteGuard = (parts: TransactionInternals, key: Key) => Promise<unknown> | undefined;
@@ -30,6 +31,11 @@ export interface TransactionView {
 export const expiringAt = (expiresAtMs: number): object => ({ [EXPIRES_AT]: expiresAtMs });
 export const exactExpiryIn = (options: object): number | undefined =>
   Reflect.get(options, EXPIRES_AT) as number | undefined;
+
+/** Gives the request of a client's `get` this `request_source`. */
+export const fromSource = (source: string): object => ({ [SOURCE]: source });
+export const sourceIn = (options: object): string | undefined =>
+  Reflect.get(options, SOURCE) as string | undefined;
 
 /** Lets several calls of `scan` and `batchGet` read one state, although the transaction goes on. */
 export const inView = (view: TransactionView): object => ({ [VIEW]: view });

@@ -16,6 +16,7 @@ import { refuseIgnored } from "../delete-options.ts";
 import { deleteRange, type DeleteRangeOptions } from "./delete-range.ts";
 import { type WatchEvent, Watches, type WatchOptions } from "../feed/watch.ts";
 import { enclosingReads, isNested, nestedWrite, readsAround } from "./nested-calls.ts";
+import { sourceIn } from "./internal-options.ts";
 import {
   BEGIN_RULES,
   CALL_RULES,
@@ -302,7 +303,7 @@ export class TxnClient {
     const reads = enclosingReads(this.#cluster, options);
     const read = (): Promise<GetResponse> =>
       this.#readNow(backoff, options, (snapshot) => {
-        const reading = snapshot.getVersion(backoff, key, needCommitTs);
+        const reading = snapshot.getVersion(backoff, key, needCommitTs, sourceIn(options));
         if (reads === undefined) return reading;
         return reading.then((found) => {
           reads.at(snapshot.timestamp).addKey(key, found.expiresAtMs);
