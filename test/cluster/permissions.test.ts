@@ -286,7 +286,7 @@ test("a grant on a subspace is enough for all its writes, and none is audited", 
       await call("alice", store, TIKV_SERVICE.methods.KvGet, fields);
     assert.is(refusals().length, 3);
   } finally {
-    await close();
+    close();
   }
 });
 
