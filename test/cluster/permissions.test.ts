@@ -7,12 +7,14 @@ import { connect } from "node:tls";
 import * as assert from "uvu/assert";
 import { createAuthority, filesOf, issue } from "../../server/certificates/authority.ts";
 import { type PdRequest, pdRequest } from "../../cli/common/pd-http.ts";
+import { codecs, connectTxn, subspace } from "../../client/index.ts";
 import { METHOD_CLASSES } from "../../engine/access/methods.ts";
 import { hex, Key } from "../../engine/base/bytes.ts";
 import { WatchCreateRequest } from "../../engine/protocol/gen/etcdserverpb.ts";
 import { Context, KvPair, Mutation } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { RequestHeader } from "../../engine/protocol/gen/pdpb.ts";
 import { RESOURCE_MANAGER_SERVICE } from "../../engine/protocol/gen/resource_manager.ts";
+import { PROBE_SOURCE } from "../../engine/protocol/request-source.ts";
 import * as services from "../../engine/protocol/services.ts";
 import { CALLERS_HEADER } from "../../server/service/callers-header.ts";
 import { UNCLASSIFIED } from "../../server/access/guard.ts";
@@ -260,6 +262,32 @@ test("a user is refused every HTTP route but probes, metrics and versions", asyn
     open.sort((a, b) => (a < b ? -1 : 1)),
     expected.trim().split(/\s+/),
   );
+});
+
+test("a grant on a subspace is enough for all its writes, and none is audited", async () => {
+  const grant = { mode: "both", access: "write", prefix: hex(Key("\x02app\0\x02a\0")) } as const;
+  await change({ action: "grant", name: "writers", grant });
+  const notes = subspace(["app", "a"], { key: ["integer"], value: codecs.text });
+  const { client, close } = connectTxn(`https://${cluster.pd}`, { tls: tlsOf("alice") });
+  const refusals = (): string[] => logged.filter((line) => line.startsWith("audit: refused"));
+  logged.length = 0;
+  try {
+    for (const id of [1, 2, 3]) await notes.put(client, [id], "note");
+    await notes.delete(client, [1]);
+    assert.is(await client.transaction((t) => notes.clear(t, { end: [3] })), 1);
+    assert.is(await notes.clear(client), 1);
+    assert.equal(refusals(), []);
+    const marked = { ...context, requestSource: PROBE_SOURCE };
+    for (const fields of [
+      { context, key: "\x02app\0\xfe" },
+      { context: marked, key: "\x02app\0x" },
+      { context: marked, key: "\x02other\0\xfe" },
+    ])
+      await call("alice", store, TIKV_SERVICE.methods.KvGet, fields);
+    assert.is(refusals().length, 3);
+  } finally {
+    close();
+  }
 });
 
 test("a node with permissions off forwards its caller's name, and one in audit mode only logs", async () => {

@@ -5,6 +5,7 @@
  */
 import type { Key } from "../../../engine/base/bytes.ts";
 import { Timestamp } from "../../../engine/base/timestamp.ts";
+import { PROBE_SOURCE } from "../../../engine/protocol/request-source.ts";
 import { keyText } from "../bytes.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import type { SchemaLease } from "../calls/schema-leases.ts";
@@ -17,6 +18,7 @@ import { type Definition, LEASE_TIMESTAMPS } from "./definition.ts";
 import { definitionKeyOf } from "./layout.ts";
 import { unlessDenied } from "./nesting.ts";
 import { isFresh, newestSnapshot } from "./relied-definitions.ts";
+import { ignoringLocks } from "./samples.ts";
 import { decodeDefinition, isDefinition } from "./stored-index.ts";
 
 /** The checks of one transaction by their prefix. A check that has passed is undefined. */
@@ -49,8 +51,12 @@ export function relyOnNoIndex(
   const isUsable = cached !== undefined && isFresh(cluster, cached) && !cached.indexes?.length;
   const condition = {
     lease: isUsable ? cached : NO_LEASE,
-    validate: (backoff: Backoff, commitTs: Timestamp) =>
-      leaseWithoutIndex(parts, prefix, snapshotAt(commitTs), backoff),
+    validate(backoff: Backoff, commitTs: Timestamp) {
+      // A transaction that also deletes the definition would wait for its own lock.
+      const isLocked = parts.buffer.overrides(definitionKeyOf(prefix));
+      const snapshot = isLocked ? ignoringLocks(cluster, commitTs) : snapshotAt(commitTs);
+      return leaseWithoutIndex(parts, prefix, snapshot, backoff);
+    },
   };
   conditions.push(condition);
   checks.set(prefix, undefined);
@@ -82,7 +88,8 @@ async function leaseWithoutIndex(
   const title = `collection ${keyText(prefix)}`;
   const readTs = snapshot.timestamp;
   const read = async (own: Backoff): Promise<Definition> => {
-    const bytes = await snapshot.getKey(own, key).catch(unlessDenied);
+    const bytes = (await snapshot.getVersion(own, key, false, PROBE_SOURCE).catch(unlessDenied))
+      ?.value;
     // Without a collection, the program may keep anything under that key.
     const stored =
       bytes && isDefinition(bytes) ? decodeDefinition(title, bytes) : { indexes: undefined };

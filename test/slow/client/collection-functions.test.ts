@@ -118,6 +118,28 @@ test("a subspace cannot write into a collection that only another process declar
     assert.is(await subspace("elsewhere", types).get(client, [1]), undefined);
   }));
 
+test("a subspace's `clear` in a transaction refuses to bypass an index", () =>
+  cluster.run(async (client, ports) => {
+    const space = subspace(["cleared", "a"], types);
+    await space.put(client, [1], "a");
+    await define(client, "cleared");
+    const clearing = cluster.clientOf(ports).transaction((t) => space.clear(t));
+    await failure(clearing, "misuse", /would bypass the index byMail/);
+    assert.is(await space.get(client, [1]), "a");
+  }));
+
+test("a subspace's transaction that deletes a definition commits after its lease", () =>
+  cluster.run(async (client, ports) => {
+    await collection("reset", types).put(client, [1], "a");
+    const space = subspace("reset", types);
+    const t = await client.begin();
+    for await (const { key } of t.scan({ prefix: "\x02reset\0" })) await t.delete(key);
+    await space.put(t, [2], "b");
+    await ports.clock.sleep(1500, undefined);
+    await t.commit();
+    assert.equal([await space.get(client, [1]), await space.get(client, [2])], [undefined, "b"]);
+  }));
+
 test("a subspace's transaction does not commit after an index has been registered", () =>
   cluster.run(async (client, ports) => {
     const t = await cluster.clientOf(ports).begin();
