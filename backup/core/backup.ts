@@ -163,7 +163,11 @@ export async function cutIntoFiles(
 async function verify(run: Run, job: BackupJob, chain: Chain): Promise<void> {
   const { plan, data } = job;
   if (data.isRaw) return checkFiles(run, chain, plan);
-  return verifyRanges(comparedWith(job, chain), await data.byRegion([plan]));
+  const advice =
+    job.state === "complete"
+      ? ""
+      : "; an import, index build or range deletion can change the snapshot after the copy: when it has ended, repeat the backup with --resume";
+  return verifyRanges(comparedWith(job, chain), await data.byRegion([plan]), advice);
 }
 
 function comparedWith({ data, plan, hasNewStores }: BackupJob, chain: Compared["chain"]): Compared {

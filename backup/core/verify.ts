@@ -9,13 +9,18 @@ import { BackupError, type Totals } from "./ports.ts";
 /** Raw values expire by a store's clock, which may be ahead of the oracle. */
 const CLOCK_SKEW_SECONDS = 10;
 
-export async function verifyRanges(compared: Compared, ranges: readonly KeyRange[]): Promise<void> {
+/** `advice` ends the message of a difference. */
+export async function verifyRanges(
+  compared: Compared,
+  ranges: readonly KeyRange[],
+  advice: string = "",
+): Promise<void> {
   await runPhase(compared.data.run, "verifying", ranges, async (range, progress) => {
     await mismatches(compared, range, progress, (saved, found) => {
       const side = saved === undefined ? "backup" : "cluster";
       const problem = saved && found ? "has a different value" : `is missing from the ${side}`;
       const key = quoted((saved ?? found)!.key);
-      throw new BackupError("different", `verification failed: key ${key} ${problem}`);
+      throw new BackupError("different", `verification failed: key ${key} ${problem}${advice}`);
     }).next();
   });
 }

@@ -15,6 +15,7 @@ const test = suite("backup: late ingestions");
 async function backUp(
   site: Followed,
   change?: (data: ClusterData, plan: Stored) => Promise<unknown>,
+  verify: boolean = false,
 ): Promise<Chain> {
   const [run, own] = [site.run(), site.volume.directory("b")];
   let plan: Stored | undefined;
@@ -23,7 +24,7 @@ async function backUp(
     await own.write(name, content);
   };
   const onPlanned = async (planned: Stored): Promise<void> => void (plan = planned);
-  const fields = { bases: [], resume: true, verify: false, mark: change ? 1n : 2n, onPlanned };
+  const fields = { bases: [], resume: true, verify, mark: change ? 1n : 2n, onPlanned };
   return takeBackup(run, { ...fields, directory: { ...own, write } });
 }
 
@@ -35,6 +36,18 @@ test("an ingestion into the copied snapshot fails the backup, and --resume compl
     const failing = backUp(site, (data, plan) => data.ingest([entry("late", "1")], plan.timestamp));
     assert.match(await messageOf(failing), /key "late" was ingested .* --resume/);
     assert.is(keysOf(await backUp(site)), 3);
+  }));
+
+test("a verification that finds an ingestion names that cause and --resume", () =>
+  withFollowed(async (site) => {
+    await site.write(2, "v");
+    const failing = backUp(
+      site,
+      (data, plan) => data.ingest([entry("late", "1")], plan.timestamp),
+      true,
+    );
+    assert.match(await messageOf(failing), /"late" is missing .* index build .* --resume/);
+    assert.is(keysOf(await backUp(site, undefined, true)), 3);
   }));
 
 test("a later ingestion and a range deletion leave the copied snapshot valid", () =>
