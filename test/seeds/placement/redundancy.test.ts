@@ -205,7 +205,10 @@ test("outdated or missing knowledge of regions is no permission", async () => {
 });
 
 test("a learner does not count, and one that may be promoted needs a majority without it", async () => {
-  match(await textOf(STOP, layoutOf([Voter, Voter, Learner])), "1 of 2 voters");
+  match(
+    await textOf(STOP, layoutOf([Voter, Voter, Learner])),
+    "1 of 2 voters (with fewer than three, every stop is an outage)",
+  );
   const growing = layoutOf([Learner, Voter]);
   match(await textOf(STOP, growing), "1 of 2 voters");
   const rules = rulesOf(DEFAULT_RULE, { ...DEFAULT_RULE, id: "copy", role: "learner" });

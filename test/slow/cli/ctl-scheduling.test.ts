@@ -84,7 +84,7 @@ const stepsOf = (store: string): readonly (readonly [line: string, expected: Reg
   ["scheduler add evict-leader-scheduler", /^2 .*needs a store/],
   ["operator add transfer-peer 2 1", /^2 .*REGION_ID FROM_STORE_ID TO_STORE_ID/],
   ["member remove pd0", /^4 .*it is the only one/],
-  ["may-stop pd0", /^1 no: .*placement driver would have 0 of 1 voters/s],
+  ["may-stop pd0", /^1 no: .*placement driver would have 0 of 1 voters .*every stop is an outage/s],
   ["feature-level --wait 1m --json", /^0 \{"level":(\d+),"latest":\1,/],
   ["safe-point list", /^0 .*\(collected\)/s],
   ["safe-point list --json", /^0 \{"gcSafePoint":"(\d+)","checkedSafePoint":"\1"/],

@@ -99,6 +99,7 @@ function memberObjections(change: Change, layout: Layout, evidence: Evidence): O
     findings: new Map([...evidence.members].filter(([name]) => !absent.includes(name))),
     links: evidence.memberLinks,
     nameOf: (name) => `member ${name}`,
+    isStop: change.type === "stop",
   });
   return found ? [{ cause: "other", text: `the placement driver ${found.text}` }] : [];
 }

@@ -11,6 +11,8 @@ export interface Group<Id> {
   readonly findings: Findings<Id>;
   readonly links: Links<Id>;
   readonly nameOf: (id: Id) => string;
+  /** Whether the absent voters are only stopped, and so stay in `voterSets`. */
+  readonly isStop: boolean;
 }
 
 export const counts = <Id>(findings: Findings<Id>, id: Id): boolean =>
@@ -23,7 +25,7 @@ export const hasMajorities = <Id>(
 
 /** The text continues a sentence about the group. */
 export function quorumObjection<Id>(group: Group<Id>): Objection | undefined {
-  const { voterSets, findings, links, nameOf } = group;
+  const { voterSets, findings, links, nameOf, isStop } = group;
   for (const voters of voterSets) {
     const lacking = voters.filter((id) => !counts(findings, id));
     const left = voters.length - lacking.length;
@@ -31,7 +33,9 @@ export function quorumObjection<Id>(group: Group<Id>): Objection | undefined {
     const causes = lacking.flatMap((id) =>
       findings.has(id) ? [`${nameOf(id)} ${findings.get(id)}`] : [],
     );
-    const count = `would have ${left} of ${voters.length} voters`;
+    const advice =
+      isStop && voters.length < 3 ? " (with fewer than three, every stop is an outage)" : "";
+    const count = `would have ${left} of ${voters.length} voters${advice}`;
     const text = causes.length === 0 ? count : `${count}: ${causes.join(", ")}`;
     return { cause: "lagging", text };
   }

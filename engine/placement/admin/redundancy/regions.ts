@@ -83,7 +83,13 @@ export function regionObjection(
   const voterSets = voterSetsOf(change, layout, region);
   const absent = absentStores(change);
   const findings = new Map([...replicas].filter(([id]) => !absent.includes(id)));
-  const found = quorumObjection({ voterSets, findings, links: storeLinks, nameOf: storeName });
+  const found = quorumObjection({
+    voterSets,
+    findings,
+    links: storeLinks,
+    nameOf: storeName,
+    isStop: change.type === "stop",
+  });
   const serves = (id: number): boolean =>
     !absent.includes(id) && stores.get(id)?.isServing === true;
   const text = `region ${region.id} ${found?.text}`;
