@@ -113,8 +113,7 @@ function readKey(reading: Reading, path: string, value: unknown): void {
     if (accepted.some((one) => one === value || (isEmpty(one) && isEmpty(value)))) return;
     problems.push([path, `${path} is not supported with this value: ${cause}`]);
   } else if (!names.has(path)) {
-    const nearest = nearestName(path, names);
-    const hint = nearest === undefined ? "" : ` (did you mean ${nearest}?)`;
+    const hint = hintFor(path, schema, names);
     const shown = /^[\w.-]+$/.test(path) ? path : JSON.stringify(path);
     problems.push([path, `unknown configuration key ${shown}${hint}`]);
   } else if (isTable(value)) {
@@ -125,6 +124,14 @@ function readKey(reading: Reading, path: string, value: unknown): void {
     }
   } else if (upstream.keys.has(path)) reading.ignored.push(path);
   else problems.push([path, `${path} must be a table`]);
+}
+
+function hintFor(path: string, schema: Reading["schema"], names: Reading["names"]): string {
+  const nearest = nearestName(path, names);
+  if (nearest !== undefined) return ` (did you mean ${nearest}?)`;
+  // A line that is appended to a file belongs to its last table.
+  const last = path.slice(path.lastIndexOf(".") + 1);
+  return Object.hasOwn(schema, last) ? ` (move ${last} above the first [table])` : "";
 }
 
 const isEmpty = (value: unknown): boolean =>

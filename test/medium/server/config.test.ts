@@ -174,6 +174,10 @@ test("an unknown key is refused by its name and line", () => {
     refusal(`[server]\naddr = "127.0.0.1:1"\nadr = "x"\n`),
     "tikv.toml:3: unknown configuration key server.adr (did you mean server.addr?)",
   );
+  assert.is(
+    refusal(`[server]\nmemory-usage-limit = "1GiB"\n`),
+    "tikv.toml:2: unknown configuration key server.memory-usage-limit (move memory-usage-limit above the first [table])",
+  );
   assert.is(refusal(`[nothing]\nx = 1\n`), "tikv.toml:1: unknown configuration key nothing");
   assert.is(refusal(`a = 1\n`), "tikv.toml:1: unknown configuration key a");
 });
