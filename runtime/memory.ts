@@ -44,6 +44,8 @@ const [MIN_SEMI_SPACE_MIB, MAX_SEMI_SPACE_MIB] = [4, 64];
 export const OVERHEAD_BYTES: number = 192 * MIB;
 /** Requests in flight and the garbage of their buffers do not shrink with the limit. */
 const IN_FLIGHT_BYTES = 160 * MIB;
+/** What V8 does not count of that: socket buffers, jobs, and the gaps between freed buffers. */
+const UNCOUNTED_BYTES = 48 * MIB;
 /** Two data files with their copies. */
 const MIN_BULK_MIB = 16;
 /** Unless buffers count as heap, V8 starts a full collection when they have grown by 64 MiB. */
@@ -151,7 +153,7 @@ export function heapGrowthPercent(limitBytes: number, heapBytes: number): number
  * take half of what the limit leaves.
  */
 export function countedGrowthPercent(limitBytes: number, usedBytes: number): number {
-  const affordable = Math.max((limitBytes - usedBytes) / 2, LEAST_GARBAGE_BYTES);
+  const affordable = Math.max((limitBytes - UNCOUNTED_BYTES - usedBytes) / 2, LEAST_GARBAGE_BYTES);
   const garbageBytes = Math.min(affordable, Math.max(AMPLE_COUNTED_BYTES, usedBytes / 2));
   return clamp((100 * garbageBytes) / usedBytes, MIN_COUNTED_GROWTH, MAX_GROWTH);
 }
