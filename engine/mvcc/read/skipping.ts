@@ -10,8 +10,8 @@ import { afterVersions, startOfVersions } from "../keys.ts";
 import { type EmptyRange, indexAfter } from "./empty-ranges.ts";
 import type { Pairs } from "./pairs.ts";
 
-/** A range is worth keeping if it saves this much work, or half of a slice. */
-const MIN_WORK = 32 * ENTRY_WORK;
+/** A range is worth keeping if it saves the work of about 40 deleted keys, or half of a slice. */
+const MIN_WORK = 16 * ENTRY_WORK;
 
 export interface ScanRanges {
   /** The ranges that are known to be empty in the scan's snapshot. */
