@@ -335,6 +335,11 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   if (held.type === "prewritten" && txn.generation === 0 && !counted) {
 `,
       },
+      {
+        file: "engine/mvcc/key/prewrite.ts",
+        find: "held.lock.generation < txn.generation",
+        replace: "held.lock.generation <= txn.generation",
+      },
     ],
     scenarios: ["mvcc-storage", "late-calls", "bank"],
   },

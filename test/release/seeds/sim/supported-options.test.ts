@@ -42,7 +42,7 @@ test("too few stores are refused by every command that takes the flag", async ()
     assert.is(status, 2);
     assert.match(err, "must be from 4 to 9, not 3");
   }
-  assert.match((await sim("list --options")).out, /^cost +--stores 4 to 9, debug$/m);
+  assert.match((await sim("list --all --options")).out, /^cost +--stores 4 to 9, debug$/m);
 });
 
 test("a batch names the scenarios that it leaves out, and those that ignore a flag", async () => {
