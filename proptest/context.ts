@@ -8,7 +8,7 @@ import { overrideHost } from "../client/node/override.ts";
 import { backUpToNowhere } from "../embedded/backup.ts";
 import { type ConnectedProcess, CONNECTION } from "../sim/frontends/proptest/process.ts";
 import { lifeOf } from "../sim/frontends/proptest/supervisor.ts";
-import type { CallLine } from "../sim/frontends/proptest/calls/targets.ts";
+import type { CallLine } from "../sim/frontends/proptest/calls/reached.ts";
 import type { Asked } from "./ambience.ts";
 import type { CallStack } from "./callers.ts";
 import { databaseKeys } from "./database-keys.ts";

@@ -5,12 +5,12 @@
  */
 import { counted } from "../sim/base/labels.ts";
 import {
+  type CallLine,
   closer,
   type Encounter,
   type Hazard,
   type Reached,
 } from "../sim/frontends/proptest/calls/reached.ts";
-import type { CallLine } from "../sim/frontends/proptest/calls/targets.ts";
 import { placesOf, type Place, placeText } from "./callers.ts";
 
 /** Mutable: the calls that have come through the same lines. */

@@ -11,7 +11,7 @@ import type { Transaction } from "../../client/core/txn/transaction.ts";
 import type { PutOptions } from "../../client/core/writes/transaction-options.ts";
 import type { TxnClient } from "../../client/core/txn/txn-client.ts";
 import { callFaults } from "../../sim/frontends/proptest/calls/call-faults.ts";
-import type { CallLine } from "../../sim/frontends/proptest/calls/targets.ts";
+import type { CallLine } from "../../sim/frontends/proptest/calls/reached.ts";
 import { isBesideRecords } from "../../sim/frontends/proptest/collection-keys.ts";
 import { type CallStack, captureStack } from "../callers.ts";
 import { currentLine } from "../clients.ts";

@@ -2,9 +2,15 @@
 import type { RequestFault } from "../../../faults/request-fault.ts";
 import type { CallFaultName } from "../faults.ts";
 import { isReadOrLock, isWrite } from "./catalog.ts";
-import { closer, type Encounter, type Hazard, type LineUse, type Reached } from "./reached.ts";
+import {
+  type CallLine,
+  closer,
+  type Encounter,
+  type Hazard,
+  type LineUse,
+  type Reached,
+} from "./reached.ts";
 import { isLibraryWork, type Request } from "./requests.ts";
-import type { CallLine } from "./targets.ts";
 
 export interface Circumstances {
   readonly faults: readonly CallFaultName[];

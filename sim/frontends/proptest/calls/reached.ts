@@ -1,5 +1,11 @@
 /** What a run reports to a test's coverage. */
-import type { CallLine } from "./targets.ts";
+
+/** The lines of the program through which a call has come. A run has one object for each path. */
+export interface CallLine {
+  readonly path: string;
+  /** The host formats it for people. */
+  readonly stack: { readonly stack?: string };
+}
 
 /** Mutable. Each map says whether the run has reached what it could have reached. */
 export interface Reached {

@@ -6,15 +6,9 @@ import type { Key } from "../../../../engine/base/bytes.ts";
 import type { Client, World } from "../../../kernel/world.ts";
 import { isWrite } from "./catalog.ts";
 import type { Target } from "./choices.ts";
+import type { CallLine } from "./reached.ts";
 import { maskedSiteOf, type Request, siteOf } from "./requests.ts";
 import type { Waits } from "./waits.ts";
-
-/** The lines of the program through which a call has come. A run has one object for each path. */
-export interface CallLine {
-  readonly path: string;
-  /** The host formats it for people. */
-  readonly stack: { readonly stack?: string };
-}
 
 /** What the host knows of the code that is running. */
 export interface Caller {
