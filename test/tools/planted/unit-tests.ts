@@ -36,6 +36,7 @@ export const GROUPS: readonly Group[] = [
     "detached-leader": ["seeds/sim/internal-checks", "a leader that steps down in the same tick"],
     "passed-lock": ["seeds/sim/false-alarms", "whose secondary is still locked"],
     "staged-uploads": ["seeds/sim/false-alarms", "an abandoned upload has expired"],
+    "fenced-put": ["seeds/sim/version-archive", "needs no delete if its GC fence hides it"],
   }),
   unkept("A seed has found each, but its order of events is too rare to outlast a change.", {
     "replaced-promotion": ["quick/raft/membership", "a learner whose promotion was replaced"],
