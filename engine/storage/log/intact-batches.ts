@@ -38,7 +38,7 @@ export function intactBatches(
   let level = BASE_LEVEL;
   for (const number of numbers) {
     const file = segmentFile(number);
-    const { bytes, unreadableEnd } = readableBytes(reader, file);
+    const { bytes, unreadable } = readableBytes(reader, file);
     if (bytes.length < HEADER_BYTES) continue;
     // Damage to the header may have spared either its checksum or its fields.
     const seeds = [seedOf(bytes), crc32(bytes, 0, HEADER_BYTES - 4)];
@@ -54,11 +54,14 @@ export function intactBatches(
     if (seed === undefined) continue;
     const end = appendBatches(batches, seed, bytes, wire);
     if (end === undefined) return undefined;
-    if (number !== numbers.at(-1) || !reader.read(file, end, FRAME_BYTES).ok) continue;
+    if (number !== numbers.at(-1)) continue;
     const written = Math.max(end, bytes.findLastIndex((byte) => byte !== 0) + 1);
     const isTorn = written > end;
-    // Any number of synced batches may lie in an unreadable page.
-    if (isTorn && (unreadableEnd > end || !isOneWrite(seed, bytes, end, written))) return undefined;
+    // Any number of synced batches may lie in an unreadable page, unless zeros that were read come
+    // first. A second read proves nothing, because an error may be transient.
+    const unknownUntil = isTorn ? bytes.length : end + FRAME_BYTES;
+    if (unreadable.some((at) => at + PAGE_BYTES > end && at < unknownUntil)) return undefined;
+    if (isTorn && !isOneWrite(seed, bytes, end, written)) return undefined;
     return { batches, level, isTorn, isEndDamaged: isTorn && !hasUnwrittenPart(seed, bytes, end) };
   }
   return undefined;
@@ -110,21 +113,20 @@ function appendBatches(
 interface ReadableBytes {
   /** With zeros in place of the unreadable pages. */
   readonly bytes: Uint8Array;
-  /** The offset after the last unreadable page; 0 if there is none. */
-  readonly unreadableEnd: number;
+  /** The offsets of the unreadable pages. */
+  readonly unreadable: readonly number[];
 }
 
 function readableBytes(reader: DiskReader, file: FileName): ReadableBytes {
   const size = Math.max(reader.size(file) ?? 0, 0);
   const whole = reader.read(file, 0, size);
-  if (whole.ok) return { bytes: whole.bytes, unreadableEnd: 0 };
+  if (whole.ok) return { bytes: whole.bytes, unreadable: [] };
   const bytes = new Uint8Array(size);
-  let unreadableEnd = 0;
+  const unreadable: number[] = [];
   for (let at = 0; at < size; at += PAGE_BYTES) {
-    const length = Math.min(PAGE_BYTES, size - at);
-    const page = reader.read(file, at, length);
+    const page = reader.read(file, at, Math.min(PAGE_BYTES, size - at));
     if (page.ok) bytes.set(page.bytes, at);
-    else unreadableEnd = at + length;
+    else unreadable.push(at);
   }
-  return { bytes, unreadableEnd };
+  return { bytes, unreadable };
 }
