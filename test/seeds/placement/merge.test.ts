@@ -224,4 +224,24 @@ test("a merge is cancelled when a replica's store is lost", () => {
   assert.equal(kinds, ["replica"]);
 });
 
+test("a split that the store ignores gives way to a repair, and only to that", () => {
+  const pd = new Fixture([100, 100, 100]);
+  const operatorAfter = (seconds: number): string | undefined => {
+    for (let i = 0; i < seconds; i++) pd.run(1000);
+    for (let i = 0; i < 2; i++) pd.report(pd.regions[1]!, 100);
+    return [...runningOperators(pd.context)].find(({ region }) => region === 20)?.plan.description;
+  };
+  const split = () =>
+    pd.order({ type: "add_operator", region: 20, request: { type: "split-region", keys: [] } });
+  split();
+  assert.is(operatorAfter(0), "admin-split-region");
+  assert.is(operatorAfter(20), "admin-split-region");
+  pd.order({ type: "set_store_state", store: 3, state: "offline", destroyed: true });
+  assert.is(operatorAfter(0), "replace-rule-offline-peer");
+  split();
+  assert.is(operatorAfter(0), "admin-split-region");
+  assert.is(operatorAfter(9), "admin-split-region");
+  assert.is(operatorAfter(2), "replace-rule-offline-peer");
+});
+
 test.run();

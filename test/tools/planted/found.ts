@@ -237,4 +237,14 @@ export const FOUND_BUGS: readonly PlantedBug[] = [
     find: "earlier.readTs < this.#parts.startTs",
     replace: "earlier.readTs < 0n",
   }),
+  found("unread-page", "an export takes an unreadable page for the log's end", "mvcc-storage", {
+    file: "engine/storage/log/intact-batches.ts",
+    find: "isTorn ? bytes.length : end + FRAME_BYTES",
+    replace: "isTorn ? bytes.length : end",
+  }),
+  found("ignored-split", "a split that cannot happen holds back a repair", "balancing", {
+    file: "engine/placement/schedule/operators/progress.ts",
+    find: "sinceMs >= SPLIT_BEFORE_REPAIR_MS",
+    replace: "sinceMs >= Infinity",
+  }),
 ];

@@ -42,6 +42,8 @@ export const GROUPS: readonly Group[] = [
     "replaced-promotion": ["quick/raft/membership", "a learner whose promotion was replaced"],
     "early-quarantine": ["seeds/store/wrong-input", "is not durable before an earlier split"],
     "probed-commit": ["quick/raft/quiescence", "a peer that is probed"],
+    "unread-page": ["quick/storage/intact-batches", "the end is unknown if an unreadable page"],
+    "ignored-split": ["seeds/placement/merge", "a split that the store ignores"],
     "displaced-entries": ["seeds/store/space", "do not displace each other"],
   }),
   unkept("The scenario `collections` makes these calls, but no failing seed is kept.", {

@@ -36,6 +36,8 @@ const STEP_TIMEOUTS_MS: Partial<Record<OperatorStep["type"], number>> = {
   remove: 60_000,
   split: 60_000,
 };
+/** A store ignores the order to halve a region of one key, so a repair waits only this long. */
+const SPLIT_BEFORE_REPAIR_MS = 10_000;
 
 export function isTimedOut(
   { config, now }: OperatorContext,
@@ -125,12 +127,12 @@ function isStale({ plan, current, order, confVer, version }: Operator, info: Reg
 }
 
 /**
- * Whether the current step waits for a store that is lost or being removed. The operator would
- * then only delay the region's repair, until it times out.
+ * Whether the current step waits for a store that is lost or being removed, or is an overdue split
+ * of a region on such a store. The operator would then only delay the repair, until it times out.
  */
 function blocksRepair(
   context: OperatorContext,
-  { plan, current, order }: Operator,
+  { plan, current, order, sinceMs }: Operator,
   info: RegionInfo,
 ): boolean {
   const step = plan.steps[current]!;
@@ -138,10 +140,15 @@ function blocksRepair(
   const healthOf = (store: number): string => stores.get(store)?.health ?? "gone";
   const isGone = (store: number): boolean => healthOf(store) === "gone";
   const isRemoved = (store: number): boolean => isGone(store) || healthOf(store) === "offline";
+  const needsRepair = (): boolean =>
+    info.region.peers.some(({ storeId }) => isRemoved(storeId) || healthOf(storeId) === "down");
   // A merge needs every replica.
-  if (step.type === "merge")
-    return info.region.peers.some(
-      ({ storeId }) => isRemoved(storeId) || healthOf(storeId) === "down",
+  if (step.type === "merge") return needsRepair();
+  if (step.type === "split")
+    return (
+      order !== undefined &&
+      context.now.monotonicMs - sinceMs >= SPLIT_BEFORE_REPAIR_MS &&
+      needsRepair()
     );
   if (step.type !== "change_roles")
     return "store" in step && step.type !== "remove" && isRemoved(step.store);
