@@ -6,6 +6,7 @@ import { encodeKey } from "../../../engine/mvcc/keys.ts";
 import { runningOperators } from "../../../engine/placement/admin/queries.ts";
 import { buildTag } from "../../../engine/base/features.ts";
 import { DEFAULT_RULE } from "../../../engine/placement/policy/rules.ts";
+import { lastAdminOperator } from "../../../engine/placement/schedule/operators/controller.ts";
 import type { Settings } from "../../../engine/placement/policy/settings.ts";
 import { Peer, PeerRole, Region, Store } from "../../../engine/protocol/gen/metapb.ts";
 import * as pdpb from "../../../engine/protocol/gen/pdpb.ts";
@@ -231,8 +232,8 @@ test("a split that the store ignores gives way to a repair, and only to that", (
     for (let i = 0; i < 2; i++) pd.report(pd.regions[1]!, 100);
     return [...runningOperators(pd.context)].find(({ region }) => region === 20)?.plan.description;
   };
-  const split = () =>
-    pd.order({ type: "add_operator", region: 20, request: { type: "split-region", keys: [] } });
+  const split = (...keys: Key[]) =>
+    pd.order({ type: "add_operator", region: 20, request: { type: "split-region", keys } });
   split();
   assert.is(operatorAfter(0), "admin-split-region");
   assert.is(operatorAfter(20), "admin-split-region");
@@ -242,6 +243,10 @@ test("a split that the store ignores gives way to a repair, and only to that", (
   assert.is(operatorAfter(0), "admin-split-region");
   assert.is(operatorAfter(9), "admin-split-region");
   assert.is(operatorAfter(2), "replace-rule-offline-peer");
+  assert.is(lastAdminOperator(pd.context, 20)?.status, "cancel");
+  split("h" as Key);
+  assert.is(operatorAfter(0), "admin-split-region");
+  assert.is(operatorAfter(20), "admin-split-region", "a split at a key has its full time");
 });
 
 test.run();

@@ -127,8 +127,9 @@ function isStale({ plan, current, order, confVer, version }: Operator, info: Reg
 }
 
 /**
- * Whether the current step waits for a store that is lost or being removed, or is an overdue split
- * of a region on such a store. The operator would then only delay the repair, until it times out.
+ * Whether the current step waits for a store that is lost or being removed, or is an overdue order
+ * to halve a region on such a store. The operator would then only delay the repair, until it times
+ * out.
  */
 function blocksRepair(
   context: OperatorContext,
@@ -146,6 +147,7 @@ function blocksRepair(
   if (step.type === "merge") return needsRepair();
   if (step.type === "split")
     return (
+      step.keys.length === 0 &&
       order !== undefined &&
       context.now.monotonicMs - sinceMs >= SPLIT_BEFORE_REPAIR_MS &&
       needsRepair()
