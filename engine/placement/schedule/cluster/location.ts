@@ -11,12 +11,14 @@ export type Location = readonly string[];
 
 const STEP = 100;
 
+export const hostOf = (address: string): string => address.slice(0, address.lastIndexOf(":"));
+
 /**
  * The values of the labels `names`, without case, and then the host: the `host` label, or else the
  * host of the store's address. Stores on one host are thus kept apart without any labels.
  */
 export function locationOf({ labels, address }: Store, names: readonly string[]): Location {
-  const host = labelValue(labels, "host") || address.slice(0, address.lastIndexOf(":"));
+  const host = labelValue(labels, "host") || hostOf(address);
   return [...names.map((name) => labelValue(labels, name)), host].map((value) =>
     value.toLowerCase(),
   );
