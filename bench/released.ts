@@ -20,6 +20,7 @@ export const RELEASES = {
   "0.12.0": { commit: "57da2267", level: 11 },
   "0.13.0": { commit: "02bc74e6", level: 11 },
   "0.14.0": { commit: "28016906", level: 12 },
+  "0.15.0": { commit: "392005b0", level: 13 },
 } as const;
 
 export type Release = keyof typeof RELEASES;

@@ -17,7 +17,7 @@ export const BASE_LEVEL: FeatureLevel = 1;
 /** The lowest level that a node of this build writes and speaks. Release 0.11.0 began it. */
 export const OLDEST_LEVEL: FeatureLevel = 11;
 /** The highest level that this build supports. */
-export const LATEST_LEVEL: FeatureLevel = 13;
+export const LATEST_LEVEL: FeatureLevel = 14;
 
 /** The level that each feature needs. That of a released feature never changes. */
 const FEATURES = {

@@ -10,6 +10,7 @@ import { FRAME_BYTES, HEADER_BYTES } from "../../engine/storage/frame.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { LEVEL_11_FORMATS } from "./level-11-formats.ts";
 import { LEVEL_12_FORMATS } from "./level-12-formats.ts";
+import { LEVEL_13_FORMATS } from "./level-13-formats.ts";
 import type { LevelFormats, Shape } from "./shapes.ts";
 import { runCodec } from "./failures.ts";
 import { passed, violated } from "./verdict.ts";
@@ -21,6 +22,7 @@ import { MESSAGE_SENT, EFFECT_STARTING } from "../kernel/events.ts";
 const RELEASED: ReadonlyMap<FeatureLevel, LevelFormats> = new Map([
   [11, LEVEL_11_FORMATS],
   [12, LEVEL_12_FORMATS],
+  [13, LEVEL_13_FORMATS],
 ]);
 
 export const isOldBuild = ({ knobs }: World, { config }: Machine): boolean =>

@@ -75,6 +75,8 @@ test("the full and the incremental backup of releases 0.2.0 to 0.5.0 are restore
     ["0.13.0", "incremental", PAIRS.slice(DELETED)],
     ["0.14.0", "full", PAIRS],
     ["0.14.0", "incremental", PAIRS.slice(DELETED)],
+    ["0.15.0", "full", PAIRS],
+    ["0.15.0", "incremental", PAIRS.slice(DELETED)],
   ] as const) {
     const directory = new BackupDirectory(join(fixtureOf(release, "backups"), name));
     const prefix = `${release}/${name}/`;

@@ -9,17 +9,7 @@ export interface Correction {
   readonly matches: (difference: Difference) => boolean;
 }
 
-const SYMBOL = /(?:, )?Symbol\(unknown fields\): UnknownFields (?:\[UnknownFields\] )?\{\}/g;
-const withoutSymbols = (step: Difference["older"]): string =>
-  JSON.stringify(step).replaceAll(SYMBOL, "").replaceAll("{  }", "{}");
-
-const CORRECTIONS: readonly Correction[] = [
-  {
-    releases: ["0.14.0"],
-    text: "an object with unknown fields has a symbol",
-    matches: ({ older, newer }) => withoutSymbols(older) === withoutSymbols(newer),
-  },
-];
+const CORRECTIONS: readonly Correction[] = [];
 
 /** `version` is that of the older build. */
 export const correctionOf = (

@@ -25,6 +25,7 @@ export const KINDS: Readonly<Record<Release, readonly Kind[]>> = {
   "0.12.0": ["txn", "ttl", "keyspaces", "encrypted"],
   "0.13.0": ["txn", "ttl", "keyspaces", "encrypted"],
   "0.14.0": ["txn", "ttl", "keyspaces", "encrypted"],
+  "0.15.0": ["txn", "ttl", "keyspaces", "encrypted"],
 };
 
 /**

@@ -89,7 +89,7 @@ test("a store that takes the new level beside a node of the old one is caught", 
     store.state &&= { ...store.state, storage: withLevel(store.state.storage, LATEST_LEVEL) };
   }
   await runUntil(world, 8_000_000);
-  assert.match(violation(world), /store \d uses .* only feature level 1[12]/);
+  assert.match(violation(world), /store \d uses .* only feature level 1[123]/);
 });
 
 test("the level rises when the last old store is removed, and its replacement joins", async () => {

@@ -17,6 +17,7 @@ for (const [release, operations] of [
   ["0.12.0", 306],
   ["0.13.0", 306],
   ["0.14.0", 302],
+  ["0.15.0", 302],
 ] as const) {
   test(`a campaign of ${release} is reported with all its runs and operations`, async () => {
     const host = machine();
