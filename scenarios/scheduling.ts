@@ -128,6 +128,7 @@ export const administration: Scenario = {
       lasts: [50, 1500],
     },
     ...balancing.faults.filter(({ type }) => type === "partition" || type === "drain_store"),
+    { type: "planned_stop", chance: 800_000, every: [1500, 5000], lasts: [50, 1500] },
   ],
   network: "calm",
   safetyMs: 15_000,

@@ -66,6 +66,8 @@ const FEATURES = {
   range_calls: 12,
   /** Nodes refuse the clients and commands of releases before 0.13.0. */
   oldest_client: 13,
+  /** PD's catalog keeps the leader priorities of its members. */
+  leader_priorities: 14,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -1,5 +1,5 @@
 /** What a member has learned from the others outside the Raft log. */
-import type { PeerId, Ticket } from "../base/ids.ts";
+import type { LogIndex, PeerId, Ticket } from "../base/ids.ts";
 import type { Now } from "../base/time.ts";
 import type { MemberPeer } from "./catalog/peers.ts";
 
@@ -21,10 +21,28 @@ export interface Discovery {
   readonly listedSince?: ReadonlyMap<PeerId, number>;
   /** The order that waits for stores and clients to learn of a new member (`new-members.ts`). */
   readonly removal?: { readonly peer: PeerId; readonly ticket: Ticket } | undefined;
+  readonly succession?: Succession;
   /** The latest known peer of each member. */
   readonly peers: readonly MemberPeer[];
   /** When to send the next hello messages, on the monotonic clock. */
   readonly announceAtMs: number;
   /** Set when this member has learned that it was removed. It then takes no part in Raft. */
   readonly removed: boolean;
+}
+
+/** See `leader-priority.ts`. Times are on the monotonic clock. */
+export interface Succession {
+  /** The last leader that this member has known. */
+  readonly leader: PeerId;
+  /** By peer: until when its priority does not make it the leader. */
+  readonly barredUntilMs: ReadonlyMap<PeerId, number>;
+  /** This leader's last look at the voters of a higher priority. */
+  readonly check?:
+    | {
+        readonly atMs: number;
+        readonly commit: LogIndex;
+        /** By peer: the checks in a row that it has passed. */
+        readonly steady: ReadonlyMap<PeerId, number>;
+      }
+    | undefined;
 }

@@ -30,6 +30,7 @@ import type { Proposal, Turn } from "./turn.ts";
 import { refusalOf } from "./schedule/jobs/bulk-jobs.ts";
 import { awaitRemoval } from "./admin/removals.ts";
 import { deliver } from "./deliver.ts";
+import { noteLeader } from "./leader-priority.ts";
 import { awaitsReport } from "./waiting-lookups.ts";
 
 /** Clients ask another member when an error contains this text. */
@@ -48,6 +49,7 @@ const FROM_MEMORY: ReadonlySet<Held["call"]["method"]> = new Set(["Tso", "LeaseK
 export function onStatus(turn: Turn, role: Role, term: Term, leader: PeerId | undefined): void {
   const { draft } = turn;
   const { leadership } = draft;
+  noteLeader(turn, leader);
   if (leadership !== undefined && (role !== "leader" || leadership.term !== term)) {
     lose(turn, leadership);
     const fields = { term: leadership.term, leader: memberOf(leader ?? NOBODY) };

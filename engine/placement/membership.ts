@@ -6,6 +6,7 @@
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import type { PeerId, Ticket } from "../base/ids.ts";
 import { inForce } from "../raft/configuration.ts";
+import type { Progress } from "../raft/progress.ts";
 import type { ConfigurationChange } from "../raft/types.ts";
 import {
   addressOf,
@@ -22,6 +23,7 @@ import { NOT_LEADER } from "./leader.ts";
 import type { Purpose } from "./leadership.ts";
 import { MAX_MEMBER_BYTES, textBytes } from "./limits.ts";
 import { leavesOnlyNewMembers } from "./new-members.ts";
+import { leaderPriority } from "./policy/policy.ts";
 import type { Turn } from "./turn.ts";
 
 /**
@@ -129,16 +131,21 @@ export function admitJoining(
   propose(turn, joinChange(id, peers, wire), { type: "membership" });
 }
 
-/** Starts a leader transfer to `member`, or to the most up-to-date live voter. Returns why not. */
+/**
+ * Starts a leader transfer to `member`, or to the most up-to-date live voter. Among those that have
+ * all commits, the priority decides. Returns why not.
+ */
 export function transferLeadership(turn: Turn, member: PeerId | undefined): string | undefined {
-  const { config, raft } = turn.draft;
+  const { catalog, config, raft } = turn.draft;
   const { voters } = inForce(raft.history).configuration;
+  const rankOf = ({ peer, matched }: Progress): number =>
+    matched < raft.commit ? -(2 ** 32) : leaderPriority(catalog.policy, memberOf(peer));
   const [best] = raft.peers
     .filter(
       ({ peer, heardMs }) =>
         voters.includes(peer) && turn.now.monotonicMs - heardMs < config.raft.electionMs,
     )
-    .sort((a, b) => b.matched - a.matched || b.heardMs - a.heardMs);
+    .sort((a, b) => rankOf(b) - rankOf(a) || b.matched - a.matched || b.heardMs - a.heardMs);
   const to = member === undefined ? best?.peer : voters.find((peer) => memberOf(peer) === member);
   if (to === undefined)
     return member === undefined ? "no other voter is reachable" : `member ${member} is not a voter`;

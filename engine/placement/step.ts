@@ -17,6 +17,7 @@ import { tickRaft } from "./grace.ts";
 import { announcePeers, continueJoining, seekPeer } from "./joining.ts";
 import { attend, buryDrained, expireHeld, NOT_LEADER, propose, serve } from "./leader.ts";
 import { continueRemoval, promoteLearner, removeMember, transferLeadership } from "./membership.ts";
+import { followPriorities } from "./leader-priority.ts";
 import { noteNewMembers } from "./new-members.ts";
 import { onRecoveryOrder } from "./admin/recovery.ts";
 import { tickUnsafeRecovery } from "./recovery/rounds.ts";
@@ -83,6 +84,7 @@ function handle(turn: Turn, input: PlacementInput): void {
       promoteLearner(turn);
       noteNewMembers(turn);
       continueRemoval(turn);
+      followPriorities(turn);
       retryStalled(turn);
       buryDrained(turn);
       if (!isRecovering(turn.draft.catalog)) onScheduleTick(turn);

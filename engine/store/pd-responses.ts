@@ -32,6 +32,7 @@ import { onGapTimestamp } from "./feed/gaps.ts";
 import { onWatchTimestamp } from "./feed/requested-rounds.ts";
 import { onFeedTimestamp } from "./feed/resolve.ts";
 import { onExpiryReported } from "./pd/expiry-report.ts";
+import { onLeaderRanks } from "./drain/successors.ts";
 import { onLoadSplits } from "./load/split.ts";
 import { onAccessPolicy } from "./pd/access-policy.ts";
 
@@ -58,6 +59,11 @@ export function onPlacementAnswer(turn: StoreTurn, ticket: Ticket, given: Placem
       if (reply?.method === "StoreHeartbeat") onRecoveryNotice(turn, reply.response);
       if (reply?.method === "StoreHeartbeat") reportRequested(turn, reply.response.reportRegions);
       if (reply?.method === "StoreHeartbeat") onLoadSplits(turn, reply.response.loadSplits);
+      onLeaderRanks(
+        turn,
+        pending.at,
+        reply?.method === "StoreHeartbeat" ? reply.response.leaderRanks : undefined,
+      );
       // A lost response may have carried the request.
       if (reply?.method !== "StoreHeartbeat" || reply.response.requireDetailedReport) {
         requestFullReport(turn);

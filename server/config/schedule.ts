@@ -10,7 +10,11 @@ import type { Kind, Kinds } from "./kinds.ts";
 import type { FileOf, Setting } from "./setting.ts";
 
 type ReplicationName =
-  "max-replicas" | "location-labels" | "isolation-level" | "enable-placement-rules";
+  | "max-replicas"
+  | "location-labels"
+  | "isolation-level"
+  | "strictly-match-label"
+  | "enable-placement-rules";
 type KeyOf<Name extends SettingName> = Name extends ReplicationName
   ? `replication.${Name}`
   : Name extends "key-type"

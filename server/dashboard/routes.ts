@@ -5,6 +5,7 @@ import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import type { Findings, Members } from "../../engine/placement/admin/dashboard-types.ts";
 import { byId, size } from "../../engine/placement/catalog/registry.ts";
 import { leaderOf, membersOf } from "../../engine/placement/index.ts";
+import { leaderPriority } from "../../engine/placement/policy/policy.ts";
 import { json, JSON_TYPE } from "../../runtime/http/server.ts";
 import type { Answer, Page, Routes } from "../../runtime/http/server.ts";
 import { leaderContext } from "../pd-api/context.ts";
@@ -100,10 +101,11 @@ function localMembers({ driver: { state }, members }: ApiContext): Members {
   const leader = leaderOf(state);
   return {
     self: shortText(all.find(({ id }) => id === state.config.id)?.name ?? "this member"),
-    members: all.map(({ name }) => ({
+    members: all.map(({ id, name }) => ({
       name: shortText(name),
       url: shortText(members.clientUrls(name)[0] ?? ""),
       leader: name === leader?.name,
+      priority: leaderPriority(state.catalog.policy, id) || undefined,
       reachable: members.answers(name),
       problem: members.problem(name),
     })),

@@ -4,6 +4,7 @@ import type { BorderKind, StoreRow } from "../../engine/placement/admin/dashboar
 import { storeStatuses } from "../../engine/placement/admin/queries.ts";
 import type { CallContext } from "../../engine/placement/answer.ts";
 import { viewOf } from "../../engine/placement/schedule/cluster/view.ts";
+import { isSlow } from "../../engine/placement/schedule/filters/filters.ts";
 import { isApiV2 } from "../../engine/placement/catalog/stores.ts";
 import { SILENT_STORE } from "../../engine/base/problems.ts";
 import { StoredBytes, UncompressedBytes } from "../../engine/base/sizes.ts";
@@ -41,7 +42,7 @@ export function storeRows(context: CallContext): StoreRow[] {
       // A store reports no available space once it has reached its reserve.
       "disk full": stats !== undefined && stats.capacity > 0 && stats.available === 0,
       "low space": status.isLowSpace,
-      slow: context.scheduling.slowStore === store.id,
+      slow: isSlow(context, store.id),
       "damaged replicas": (stats?.damagedRegionsId.length ?? 0) > 0,
     }).flatMap(([warning, holds]) => (holds ? [warning] : [])),
     labels: store.labels,

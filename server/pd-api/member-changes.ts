@@ -1,11 +1,15 @@
-/** Member removal, leader transfer and the progress of an upgrade. These run on the leader. */
+/**
+ * Member removal, leader transfers and priorities, and the progress of an upgrade. These run on the
+ * leader.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
+import { allows } from "../../engine/base/features.ts";
 import * as engine from "../../engine/placement/index.ts";
 import type { Member } from "../../engine/placement/index.ts";
 import { readClocks } from "../../runtime/clock.ts";
 import { json, type Page } from "../../runtime/http/server.ts";
-import type { ApiContext, Resource } from "./context.ts";
-import { badRequest, bodyOf, integer, record, unsigned } from "./input.ts";
+import { type ApiContext, changePolicy, type Resource } from "./context.ts";
+import { bodyOf, integer, record, unsigned } from "./input.ts";
 
 type Admin = Pick<ApiContext, "driver" | "order">;
 
@@ -27,13 +31,14 @@ export function memberChangeRoutes(api: ApiContext): Resource {
       );
     },
     "POST /members/name/*": (name, _, request) => {
-      if (named(name) === undefined) return unknownMember(name);
-      const { "leader-priority": priority } = record(bodyOf(request), "the request body", [
-        "leader-priority",
-      ]);
-      if (integer(priority, "leader-priority") !== 0)
-        badRequest("leader priorities other than 0 are not supported");
-      return json("success");
+      const member = named(name)?.id;
+      if (member === undefined) return unknownMember(name);
+      const body = record(bodyOf(request), "the request body", ["leader-priority"]);
+      const priority = integer(body["leader-priority"], "leader-priority");
+      // Tools set the default, also while an upgrade keeps the feature level down.
+      const { level } = api.driver.state.catalog;
+      if (priority === 0 && !allows(level, "leader_priorities")) return json("success");
+      return changePolicy(api, [{ type: "set_leader_priority", member, priority }], "success");
     },
     "POST /leader/resign": () => transfer(undefined, "The resign command is submitted."),
     "POST /leader/transfer/*": (name) => {

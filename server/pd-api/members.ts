@@ -1,6 +1,7 @@
 /** The members of the placement driver. */
 import * as engine from "../../engine/placement/index.ts";
 import type { Member } from "../../engine/placement/index.ts";
+import { leaderPriority } from "../../engine/placement/policy/policy.ts";
 import { json } from "../../runtime/http/server.ts";
 import type { ApiContext, Resource } from "./context.ts";
 
@@ -22,6 +23,7 @@ function memberOf(member: Member, { driver, members }: ApiContext): object {
     member_id: member.id,
     peer_urls: members.peerUrls(member),
     client_urls: members.clientUrls(member.name),
+    leader_priority: leaderPriority(driver.state.catalog.policy, member.id) || undefined,
     binary_version: driver.state.config.version,
   };
 }

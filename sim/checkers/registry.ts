@@ -31,6 +31,7 @@ import { watchJobRetries } from "./resources/job-retries.ts";
 import { watchRepeatedWork } from "./progress/repeated-work.ts";
 import { watchStarvation } from "./progress/starvation.ts";
 import { watchOperators } from "./scheduling.ts";
+import { watchLeaderChoice } from "./leader-choice.ts";
 import { watchBorders } from "./borders.ts";
 import { watchRoutes } from "./routes.ts";
 import { watchLoadSplits } from "./load-splits.ts";
@@ -82,6 +83,7 @@ export const CHECKERS: readonly ((world: World) => void)[] = [
   watchRepeatedWork,
   watchStarvation,
   watchOperators,
+  watchLeaderChoice,
   watchRoutes,
   watchBorders,
   watchLoadSplits,

@@ -221,8 +221,11 @@ async function checkDeploymentTools({ send, ok, leader, stores: [store] }: Api):
   assert.match(await send("GET /version"), '"version":"v8.5.0"');
   assert.match(await send("GET /config/pd-server"), '"dashboard-address":"none"');
   const { name } = await ok<{ name: string }>("GET /leader");
+  await ok(`POST /members/name/${name}`, { "leader-priority": 3 });
+  assert.match(await send("GET /leader"), '"leader_priority":3');
   await ok(`POST /members/name/${name}`, { "leader-priority": 0 });
-  assert.match(await send(`POST /members/name/${name}`, { "leader-priority": 1 }), /^400 /);
+  assert.not.match(await send("GET /leader"), "leader_priority");
+  assert.match(await send(`POST /members/name/${name}`, { "leader-priority": 2 ** 31 }), /^400 /);
   await ok("POST /config", { "max-replicas": 4 });
   const removal = await fetch(`${leader}/pd/api/v1/store/${store}`, { method: "DELETE" });
   assert.match(`${removal.status} ${removal.headers.get("warning")}`, /^200 299 .*stays Offline/);

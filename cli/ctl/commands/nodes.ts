@@ -5,7 +5,13 @@ import { READERS } from "../../../server/config/kinds.ts";
 import { parseTtl } from "../live/input.ts";
 import type { OperateFlags } from "../operate/api.ts";
 import { mayStop } from "../operate/may-stop.ts";
-import { featureLevel, listMembers, removeMember, transferLeader } from "../operate/members.ts";
+import {
+  featureLevel,
+  listMembers,
+  removeMember,
+  setLeaderPriority,
+  transferLeader,
+} from "../operate/members.ts";
 import { serving } from "../operate/serving.ts";
 import { cancelRemoval, removeStores, removeTombstones } from "../operate/store-removal.ts";
 import { setLabels, setWeight, storeLimit, storeStatus } from "../operate/stores.ts";
@@ -29,6 +35,8 @@ export const ids = (text: string, earlier: readonly number[] = []): number[] => 
   ...earlier,
   whole(1)(text),
 ];
+const integer = (text: string): number =>
+  /^-?\d{1,9}$/.test(text) ? Number(text) : refuse("an integer, like 5 or -1");
 const decimal = (text: string): number =>
   /^\d{1,9}(\.\d{1,9})?$/.test(text) ? Number(text) : refuse("a number, like 2 or 0.5");
 
@@ -74,6 +82,11 @@ export function addNodeCommands(ctl: Command): void {
   const member = group("member", "remove a placement member, or move the leadership");
   member("remove <name>", "remove a running or lost member", removeMember, [WAIT, YES, FORCE]);
   member("transfer-leader [name]", "let this member lead, or any other", transferLeader);
+  member(
+    "leader-priority <name>",
+    "prefer or avoid this member as leader",
+    setLeaderPriority,
+  ).argument("<priority>", "the running member with the highest one leads; 0 by default", integer);
   add("feature-level", "show the feature level, and what each node supports", featureLevel, [WAIT]);
 
   const recovery = group("unsafe-recovery", "let regions serve after the loss of their quorum");

@@ -1,4 +1,4 @@
-/** `members`, `member remove`, `member transfer-leader` and `feature-level`. */
+/** `members`, the subcommands of `member`, and `feature-level`. */
 import { LATEST_LEVEL } from "../../../engine/base/features.ts";
 import type { Members } from "../../../engine/placement/admin/dashboard-types.ts";
 import { printable } from "../../../runtime/printable.ts";
@@ -43,6 +43,9 @@ export async function listMembers(flags: OperateFlags): Promise<void> {
       NAME: ({ name }) => name,
       URL: ({ url }) => url || "-",
       STATE: ({ problem, leader }) => problem ?? (leader ? "leader" : "follower"),
+      ...(members.some(({ priority }) => priority !== undefined) && {
+        PRIORITY: ({ priority = 0 }) => priority,
+      }),
     }),
   );
 }
@@ -78,10 +81,37 @@ export async function removeMember(name: string, flags: OperateFlags): Promise<v
   report(flags, { isDone: progress.isDone, text: `member ${name} removed${pending}` }, approval);
 }
 
-export const transferLeader = (name: string | undefined, flags: OperateFlags): Promise<void> =>
-  name === undefined
+export async function transferLeader(name: string | undefined, flags: OperateFlags): Promise<void> {
+  const { members } = await withSession(flags, ({ connection }) =>
+    pdRequest<Members>(connection, "/dashboard/api/members"),
+  );
+  await (name === undefined
     ? submit(flags, "another member leads", "POST", "leader/resign")
-    : submit(flags, `member ${name} leads`, "POST", `leader/transfer/${segment(name)}`);
+    : submit(flags, `member ${name} leads`, "POST", `leader/transfer/${segment(name)}`));
+  const targets = members.filter((one) => (name === undefined ? !one.leader : one.name === name));
+  const reached = Math.max(...targets.map(({ priority = 0 }) => priority));
+  const higher = members.find(({ priority = 0, reachable }) => reachable && priority > reached);
+  if (higher !== undefined)
+    note(
+      flags,
+      `warning: member ${printable(higher.name)} has a higher leader priority, and will take over`,
+    );
+}
+
+export const setLeaderPriority = (
+  name: string,
+  priority: number,
+  flags: OperateFlags,
+): Promise<void> =>
+  submit(
+    flags,
+    `member ${name} has leader priority ${priority}`,
+    "POST",
+    `members/name/${segment(name)}`,
+    {
+      "leader-priority": priority,
+    },
+  );
 
 const nodeName = ({ kind, id, name }: Levels["nodes"][number]): string =>
   kind === "store" ? `store ${id} at ${name}` : `member ${name}`;

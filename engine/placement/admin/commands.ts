@@ -1,5 +1,6 @@
 /** Connects scheduling to the member's step: an administrator's commands, and the tick. */
 import { unreachable } from "../../base/assert.ts";
+import { allows } from "../../base/features.ts";
 import type { Ticket } from "../../base/ids.ts";
 import { pendingPurposes } from "../quotas.ts";
 import { applyPolicy } from "../catalog/policy.ts";
@@ -123,6 +124,11 @@ function temporaryProblem({ policy }: Catalog, change: PolicyChange): string | u
   return hidden && `${hidden} has a temporary value: remove it first, with ttlSecond=0`;
 }
 
+const levelProblem = ({ level }: Catalog, { type }: PolicyChange): string | undefined =>
+  type === "set_leader_priority" && !allows(level, "leader_priorities")
+    ? `leader priorities need feature level 14, and the cluster has ${level}: upgrade all nodes`
+    : undefined;
+
 function pendingGrowth(turn: Turn): Growth {
   const total = { policy: 0, stores: 0 };
   for (const purpose of pendingPurposes(turn)) {
@@ -150,6 +156,7 @@ function policyProblem({ draft }: Turn, changes: readonly PolicyChange[]): strin
   if (changes.length > MAX_CHANGES) return `at most ${MAX_CHANGES} changes are allowed at once`;
   for (const [i, change] of changes.entries()) {
     const problem =
+      levelProblem(catalog, change) ??
       temporaryProblem(catalog, change) ??
       changeProblem(change, settingsOf({ config, catalog }), catalog.stores);
     if (problem !== undefined) return problem;

@@ -16,6 +16,8 @@ export interface MemberRow {
   readonly name: string;
   readonly url: string;
   readonly leader: boolean;
+  /** Its leader priority, unless that is 0. */
+  readonly priority?: number | undefined;
   readonly reachable: boolean;
   /** Why it cannot count towards a quorum, such as `knows no leader`. */
   readonly problem?: string | undefined;

@@ -1,4 +1,6 @@
 /** What an administrator can ask the leader about stores, schedulers, operators and rules. */
+import { StoreState } from "../../protocol/gen/metapb.ts";
+import { isSlow } from "../schedule/filters/filters.ts";
 import type { Now } from "../../base/time.ts";
 import * as idMap from "../../base/id-map.ts";
 import * as tree from "../../base/tree.ts";
@@ -120,7 +122,9 @@ export function schedulerStatuses(context: CallContext): readonly SchedulerStatu
     "evict-leader-scheduler": [...policy.stores]
       .filter(([, store]) => store.evictLeader)
       .map(([id]) => id),
-    "evict-slow-store-scheduler": [context.scheduling.slowStore].filter((id) => id !== 0),
+    "evict-slow-store-scheduler": context.catalog.stores.flatMap(({ id, state }) =>
+      state !== StoreState.Tombstone && isSlow(context, id) ? id : [],
+    ),
   };
   return SCHEDULER_NAMES.map((name) => {
     const untilMs = policy.schedulers.get(name)?.pausedUntilMs ?? 0;

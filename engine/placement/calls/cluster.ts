@@ -34,6 +34,9 @@ import { presentMembers } from "../catalog/peers.ts";
 import { isRemoved, removalMessage } from "../catalog/removed-stores.ts";
 import type { PlacementConfig } from "../config.ts";
 import { takeIds } from "../leadership.ts";
+import { leaderPriority } from "../policy/policy.ts";
+import { strictLabelProblem } from "../policy/store-labels.ts";
+import { settingsOf } from "../schedule/cluster/view.ts";
 import { MAX_REPLICAS } from "../policy/settings.ts";
 import { checkLevel, checkStore, checkTtl, storeById } from "../catalog/stores.ts";
 import type { Member } from "../types.ts";
@@ -71,6 +74,7 @@ export function getMembers(
       memberId: BigInt(member.id),
       peerUrls: member.peerUrls,
       clientUrls: member.clientUrls,
+      leaderPriority: leaderPriority(catalog.policy, member.id),
       binaryVersion: config.version,
     });
   const members = presentMembers(config.members, catalog.peers).map(info);
@@ -120,6 +124,9 @@ export function bootstrap(context: CallContext, request: BootstrapRequest): Answ
     checkLevel(context.catalog.level, store)?.message ??
     checkFirstRegion(store, region);
   if (problem !== undefined) return refuse(INVALID_ARGUMENT, problem);
+  const mislabelled = strictLabelProblem(settingsOf(context), context.catalog.stores, store);
+  if (mislabelled !== undefined)
+    return failure(context.catalog, "Bootstrap", "invalid_value", mislabelled);
   return propose({ type: "bootstrap", store: { ...store, state: StoreState.Up }, region });
 }
 
@@ -162,6 +169,9 @@ export function putStore(context: CallContext, request: PutStoreRequest): Answer
   const mismatch = checkTtl(context.catalog.stores, store);
   if (mismatch !== undefined)
     return failure(context.catalog, "PutStore", "incompatible_version", mismatch);
+  const mislabelled = strictLabelProblem(settingsOf(context), context.catalog.stores, store);
+  if (mislabelled !== undefined)
+    return failure(context.catalog, "PutStore", "unknown", mislabelled);
   const problem = checkDirectory(context, store);
   if (problem !== undefined) {
     noteProblem(context, inconsistency(`store ${store.id}`, problem));

@@ -6,6 +6,7 @@ import { unreachable } from "../../base/assert.ts";
 import { type Draft, produce } from "../../base/immer.ts";
 import { type Store, type StoreLabel, StoreState } from "../../protocol/gen/metapb.ts";
 import type { Catalog } from "./catalog.ts";
+import { memberOf } from "./peers.ts";
 import { withRemovedStores } from "./removed-stores.ts";
 import { storeById } from "./stores.ts";
 import {
@@ -100,6 +101,8 @@ function applyChange(catalog: Catalog, change: PolicyChange): Catalog | string {
     }
     case "expire_settings":
       return withTemporary(catalog, policy.temporary, change.wallMs);
+    case "set_leader_priority":
+      return withPriority(catalog, change.member, change.priority);
     default:
       return unreachable(change);
   }
@@ -123,6 +126,15 @@ function withTemporary(catalog: Catalog, settings: Policy["temporary"], wallMs: 
   const live = [...(settings ?? [])].filter(([, { untilMs }]) => untilMs > wallMs);
   const { temporary: _, ...permanent } = catalog.policy;
   const policy = live.length === 0 ? permanent : { ...permanent, temporary: new Map(live) };
+  return { ...catalog, policy };
+}
+
+/** The priority belongs to the member's name, so it also holds for a replacement. */
+function withPriority(catalog: Catalog, member: number, priority: number): Catalog | string {
+  if (!catalog.peers.some(({ id }) => memberOf(id) === member)) return `member ${member} not found`;
+  const { leaderPriorities: old = [], ...rest } = catalog.policy;
+  const kept = [...new Map(old).set(member, priority)].filter(([, value]) => value !== 0);
+  const policy = kept.length === 0 ? rest : { ...rest, leaderPriorities: new Map(kept) };
   return { ...catalog, policy };
 }
 

@@ -13,7 +13,14 @@ import { RECOVERY_SECTION } from "./recovery-codec.ts";
 import type { Catalog } from "./catalog.ts";
 import { message, readRegion, readWindow, windowTuple } from "./command-codec.ts";
 import { put, unreported } from "./registry.ts";
-import { policyTuple, readPolicy, readTemporary, temporaryTuple } from "../policy/codec.ts";
+import {
+  policyTuple,
+  prioritiesTuple,
+  readPolicy,
+  readPriorities,
+  readTemporary,
+  temporaryTuple,
+} from "../policy/codec.ts";
 import { DEFAULT_POLICY } from "../policy/policy.ts";
 import { ETCD_SECTIONS } from "../etcd/codec.ts";
 import { keyspacesPage, loadKeyspaces } from "../keyspaces/codec.ts";
@@ -79,6 +86,17 @@ const TEMPORARY_SETTINGS: Section = {
   }),
 };
 
+/** Follows `POLICY`, which it adds to. */
+const LEADER_PRIORITIES: Section = {
+  name: "leader_priorities",
+  page: ({ policy: { leaderPriorities } }) =>
+    leaderPriorities && { data: prioritiesTuple(leaderPriorities) },
+  load: (catalog, data) => ({
+    ...catalog,
+    policy: { ...catalog.policy, leaderPriorities: readPriorities(data) },
+  }),
+};
+
 const ETCD = ETCD_SECTIONS.map(({ name, page, load }): Section => ({
   name,
   page: ({ etcd }, from, maxBytes) => etcd && page(etcd, from, maxBytes),
@@ -138,4 +156,5 @@ export const SECTIONS: readonly Section[] = [
   REMOVED_STORES,
   CLOCK_OFFSET,
   WINDOW,
+  LEADER_PRIORITIES,
 ];

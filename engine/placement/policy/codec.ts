@@ -158,6 +158,7 @@ const CHANGES = list(
     expire_labels: { wallMs: number },
     set_temporary_settings: { settings, untilMs: number },
     expire_settings: { wallMs: number },
+    set_leader_priority: { member: count, priority: number },
   }),
 );
 
@@ -173,7 +174,9 @@ const TEMPORARY = map(
   record<TemporarySetting>({ value: settingValue, untilMs: number }),
 );
 
-const POLICY = record<Omit<Policy, "temporary">>({
+const PRIORITIES = map(count, number);
+
+const POLICY = record<Omit<Policy, "temporary" | "leaderPriorities">>({
   settings,
   stores: map(
     count,
@@ -215,3 +218,7 @@ export const temporaryTuple = (temporary: NonNullable<Policy["temporary"]>): unk
   TEMPORARY.write(temporary);
 export const readTemporary = (value: unknown): Policy["temporary"] =>
   TEMPORARY.read(value, "temporary settings");
+export const prioritiesTuple = (priorities: ReadonlyMap<number, number>): unknown =>
+  PRIORITIES.write(priorities);
+export const readPriorities = (value: unknown): Policy["leaderPriorities"] =>
+  PRIORITIES.read(value, "leader priorities");

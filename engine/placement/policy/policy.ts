@@ -58,6 +58,8 @@ export interface Policy {
   readonly labels: LabelRules;
   /** Absent while there are none. */
   readonly temporary?: ReadonlyMap<SettingName, TemporarySetting> | undefined;
+  /** By the id of a member, unless it is 0. Absent while there are none. */
+  readonly leaderPriorities?: ReadonlyMap<number, number> | undefined;
 }
 
 export type LimitType = "add-peer" | "remove-peer";
@@ -106,7 +108,9 @@ export type PolicyChange =
       readonly untilMs: number;
     }
   /** Proposed by the leader itself. */
-  | { readonly type: "expire_settings"; readonly wallMs: number };
+  | { readonly type: "expire_settings"; readonly wallMs: number }
+  /** The running member of the highest priority leads the placement driver. */
+  | { readonly type: "set_leader_priority"; readonly member: number; readonly priority: number };
 
 export const DEFAULT_STORE_POLICY: StorePolicy = {
   leaderWeight: 1,
@@ -127,6 +131,9 @@ export const DEFAULT_POLICY: Policy = {
 
 export const storePolicy = (policy: Policy, store: number): StorePolicy =>
   policy.stores.get(store) ?? DEFAULT_STORE_POLICY;
+
+export const leaderPriority = ({ leaderPriorities }: Policy, member: number): number =>
+  leaderPriorities?.get(member) ?? 0;
 
 export const temporarySettings = ({ temporary }: Policy): Partial<Settings> =>
   Object.fromEntries([...(temporary ?? [])].map(([name, { value }]) => [name, value]));

@@ -7,6 +7,7 @@ export interface Settings {
   readonly "max-replicas": number;
   readonly "location-labels": readonly string[];
   readonly "isolation-level": string;
+  readonly "strictly-match-label": boolean;
   readonly "enable-placement-rules": boolean;
   readonly "key-type": string;
   readonly "max-store-down-time": number;
@@ -110,6 +111,14 @@ export const SETTINGS: { readonly [Name in SettingName]: SettingSpec<Settings[Na
       "zone, even if the region then lacks a replica. There are two exceptions: a replacement " +
       "may join the zone of the replica that it replaces, and replicas that already share a " +
       "zone stay until the region has all its replicas",
+  },
+  "strictly-match-label": {
+    section: "replication",
+    kind: "flag",
+    initial: false,
+    meaning:
+      "refuses a new store that lacks a location label, or has another label than these, " +
+      "`engine` and `rutile-*`",
   },
   "enable-placement-rules": {
     section: "replication",

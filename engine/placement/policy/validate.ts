@@ -74,6 +74,10 @@ export function changeProblem(
       return editsProblem(change.edits, settings, stores);
     case "edit_label_rules":
       return firstProblem(change.set, labelRuleProblem);
+    case "set_leader_priority":
+      return change.priority === (change.priority | 0)
+        ? undefined
+        : "a leader priority must be an integer of 32 bits";
     case "remove_tombstones":
     case "evict_leader":
     case "expire_labels":

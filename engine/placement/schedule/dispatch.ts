@@ -6,6 +6,7 @@ import { invalidateView, type StoreInfo } from "./cluster/view.ts";
 import { acceptsLeaders } from "./filters/filters.ts";
 import { recordFlows } from "./hot-cache.ts";
 import { planScatter } from "./jobs/scatter.ts";
+import { leaderRanks } from "./leader-ranks.ts";
 import { runningOperator } from "./operators/controller.ts";
 import type { Order } from "./operators/order.ts";
 import { advance, type TakeId } from "./operators/progress.ts";
@@ -46,5 +47,6 @@ export function onStoreHeartbeat(
     reportRegions: toReport,
     requireDetailedReport: previous === undefined,
     loadSplits: loadSplits(context, stats),
+    leaderRanks: stats.isStopping ? leaderRanks(context) : undefined,
   };
 }

@@ -10,6 +10,7 @@ import { regionId } from "../../region/replica.ts";
 import { mayVoidMemoryLocks, proposeMemoryLocks } from "../locks/memory.ts";
 import { transferTargets } from "../scheduler/hand-over.ts";
 import { wake } from "../../region/wake.ts";
+import { bestSuccessors } from "./successors.ts";
 import type { DrainTurn } from "./turn.ts";
 import { announceStop } from "../pd/heartbeat-timer.ts";
 import { assert } from "../../base/assert.ts";
@@ -17,6 +18,8 @@ import { assert } from "../../base/assert.ts";
 /** When all stores stop together, leaders must not circle between them. */
 const MAX_ATTEMPTS = 3;
 const TRANSFERS_IN_FLIGHT = 128;
+/** The longest wait for PD to say which stores should lead. */
+const RANKS_MS = 1000;
 
 export function beginDrain(turn: DrainTurn): void {
   turn.drain ??= { attempts: tree.empty(), isDone: false };
@@ -44,11 +47,19 @@ export function tickDrain(turn: DrainTurn): void {
       busy += 1;
     } else if (attempt < (targets.length === 0 ? 1 : MAX_ATTEMPTS)) {
       busy += 1;
+      if (
+        replica.raft.peers.length > 1 &&
+        drain.ranks === undefined &&
+        now - stoppingSince < RANKS_MS
+      )
+        continue;
       const mustWait = mayVoidMemoryLocks(turn, replica);
       if (mustWait && now - stoppingSince < turn.regionConfig.raft.electionMs) continue;
       attempts.set(idKey(id), attempt + 1);
       const current = proposeMemoryLocks(turn, replica);
-      const to = targets[(busy + attempt) % targets.length];
+      // A transfer that has failed must not be repeated, so later attempts try all targets.
+      const choices = attempt === 0 ? bestSuccessors(turn, drain.ranks, replica, targets) : targets;
+      const to = choices[(busy + attempt) % choices.length];
       if (current !== undefined && to !== undefined)
         drive(turn, current, { type: "transfer_leader", to });
     } else if (replica.pending.some(({ callers }) => callers.length === 0)) {
@@ -56,5 +67,5 @@ export function tickDrain(turn: DrainTurn): void {
       busy += 1;
     }
   }
-  turn.drain = { attempts: attempts.done(), isDone: busy === 0 };
+  turn.drain = { ...drain, attempts: attempts.done(), isDone: busy === 0 };
 }

@@ -194,6 +194,8 @@ function afterAnswer(
     case "bootstrap": {
       if (method !== "Bootstrap") return undefined;
       if (isGood(response.header)) return activate(turn, stage.region);
+      if (response.header?.error?.type === ErrorType.INVALID_VALUE)
+        stop(turn, `the placement driver refuses this store: ${response.header.error.message}`);
       const exists = response.header?.error?.type === ErrorType.ALREADY_BOOTSTRAPPED;
       return exists ? { type: "compare", region: stage.region } : undefined;
     }

@@ -76,6 +76,10 @@ export class Knowledge {
     return this.stores.get(id)!;
   }
 
+  isSlow(id: number): boolean {
+    return this.store(id).node === this.stores.get(this.slowStore)?.node;
+  }
+
   get isOverloaded(): boolean {
     const up = [...this.stores.values()].filter(({ isUp }) => isUp);
     return 2 * up.filter(({ stats }) => stats?.isBusy === true).length >= up.length;
@@ -92,7 +96,7 @@ export class Knowledge {
   refusal(id: number, what: "leader" | "peer"): string | undefined {
     const { isUp, stats, evictLeader, free } = this.store(id);
     if (!isUp || stats?.isStopping === true) return "is not up, or is stopping";
-    if (id === this.slowStore) return "is slow";
+    if (this.isSlow(id)) return "is slow";
     if (stats?.isBusy === true && !this.isOverloaded) return "is busy";
     if (what === "leader") return evictLeader || free === 0 ? "is evicted or full" : undefined;
     const { pendingPeers } = loadOf(this.leadership.registry, id);

@@ -19,6 +19,33 @@ const FLAWS = [
   "has busy peers",
 ] as const;
 
+/** A store that stops is told to prefer a voter that may lead, and never a follower to a voter. */
+export function ranksProblem(member: Member, random: Random): Problem {
+  const known = new Knowledge(member);
+  const infos = [...all(known.leadership.registry)];
+  const storeId = pick(random, infos).leader?.storeId ?? 0;
+  if (known.stores.get(storeId)?.isUp !== true) return undefined;
+  const stats = pdpb.StoreStats.make({ ...known.store(storeId).stats, storeId, isStopping: true });
+  const told = member.copy().call("StoreHeartbeat", { stats, problems: [] })?.leaderRanks;
+  if (told === undefined) return "sends no ranks to a store that stops";
+  for (const info of infos) {
+    const { ranks } = told.ranges.findLast(({ startKey }) => startKey <= info.region.startKey)!;
+    const rankOf = (id: number): number => ranks[told.stores.indexOf(id)]!;
+    const roleOf = (id: number): number =>
+      ["voter", "leader"].findLastIndex((role) =>
+        known.rulesOf(info).some((rule) => rule.role === role && known.matches(id, rule)),
+      );
+    const others = info.region.peers
+      .map((peer) => peer.storeId)
+      .filter((id) => id !== storeId && known.refusal(id, "leader") === undefined);
+    for (const a of others) {
+      const b = others.find((id) => roleOf(a) > roleOf(id) && rankOf(a) >= rankOf(id));
+      if (b !== undefined) return `does not prefer store ${a} to ${b} for region ${info.region.id}`;
+    }
+  }
+  return undefined;
+}
+
 /** One region gets far more writes than all others together. */
 export function offerProblem(member: Member, random: Random): Problem {
   const [known, copy] = [new Knowledge(member), member.copy()];

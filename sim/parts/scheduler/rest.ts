@@ -33,7 +33,8 @@ export function restProblem(member: Member, { regions }: Stores, sinceMs: number
   const offline = stores.find(({ meta }) => meta.state === StoreState.Offline);
   if (offline !== undefined) return `store ${offline.meta.id} is not a tombstone`;
   const slow = stores.find(({ isUp, stats }) => isUp && stats?.slowScore === 100)?.meta.id ?? 0;
-  if (slow !== known.slowStore) return `store ${known.slowStore} counts as slow, not ${slow}`;
+  if (slow === 0 ? known.slowStore !== 0 : !known.isSlow(slow))
+    return `store ${known.slowStore} counts as slow, not ${slow}`;
   const infos = [...all(known.leadership.registry)];
   if (infos.length !== regions.size) return `PD has ${infos.length} of ${regions.size} regions`;
   const busy = [...regions.values()].filter(({ load }) => load.get + load.put > 0);
@@ -64,7 +65,7 @@ function leaderProblem(known: Knowledge, info: RegionInfo, busy: readonly ModelR
   const [from, able] = [info.leader!.storeId, known.leaders(info)];
   // A full store is given no leaders, but hands its own over only when they are written.
   const { free, evictLeader } = known.store(from);
-  if (free === 0 && !evictLeader && from !== known.slowStore) return undefined;
+  if (free === 0 && !evictLeader && !known.isSlow(from)) return undefined;
   if (able.length > 0 && !able.includes(from)) return `is led by store ${from}, which may not lead`;
   const sum = (some: readonly ModelRegion[]): number =>
     some.reduce(

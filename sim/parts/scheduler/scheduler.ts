@@ -14,7 +14,7 @@ import { runUntil } from "../../kernel/loop.ts";
 import type { World } from "../../kernel/world.ts";
 import { type PartRun, partSetting, type Step } from "../part.ts";
 import { Member, type Sample } from "./member.ts";
-import { evidenceProblem, offerProblem, surplusProblem } from "./reports.ts";
+import { evidenceProblem, offerProblem, ranksProblem, surplusProblem } from "./reports.ts";
 import { checkOf, restProblem } from "./rest.ts";
 import { keyAt, KEYS, ROUND_MS, Stores } from "./stores.ts";
 
@@ -64,6 +64,7 @@ export function schedulerPart(world: World, events: SchedulerEvents): PartRun {
   const stores = new Stores(member);
   const count = partSetting(world, "regions", 100, [10, 30, 250]);
   const reports = seededLater(world.decisions, "rare reports");
+  const stops = seededLater(world.decisions, "planned stops");
   const round = (): void => {
     // A tick runs one scheduler, and PD expects five in a round.
     for (const _ of [1, 2]) member.step({ type: "tick" });
@@ -79,6 +80,8 @@ export function schedulerPart(world: World, events: SchedulerEvents): PartRun {
       verify(member, LOAD_SPLITS, offerProblem(member, reports));
       verify(member, "disaster recovery", evidenceProblem(member, reports));
     }
+    if (isServing(member.state) && stops() < 0.03)
+      verify(member, "leader transfers", ranksProblem(member, stops));
     later(world, ROUND_MS * 1000, "round", round);
   };
   round();

@@ -24,7 +24,7 @@ import { narrateNow } from "../../base/trace/trace.ts";
 import { problemsAtRest } from "./at-rest.ts";
 import { drawBorder, drawRequest, isCarriedOut } from "./operators.ts";
 import { drawChanges, INVALID_CHANGES, type PolicyValues, readPolicy } from "./policy.ts";
-import { leaderOf, order } from "../../cluster/admin.ts";
+import { leaderOf, order, orderLeader } from "../../cluster/admin.ts";
 import { leftOutOf } from "../../cluster/left-out.ts";
 import { on } from "../../kernel/run-state.ts";
 import { PLACEMENT_STEPPED } from "../../kernel/events.ts";
@@ -63,6 +63,7 @@ export class AdminWorkload {
     this.#random = seededDraws(world.decisions, "administrator");
     on(world, PLACEMENT_STEPPED, (_, { machine, effects }) => this.#afterStep(machine, effects));
     this.#act();
+    changePriorities(world, seededDraws(world.decisions, "leader priorities"));
   }
 
   /** Call when scheduling has come to rest. */
@@ -228,6 +229,16 @@ export class AdminWorkload {
     if (holds) passed(this.#world, "administration");
     else violated(this.#world, "administration", problem, {});
   }
+}
+
+/** `checkers/leader-choice.ts` judges what follows. */
+function changePriorities(world: World, random: Random): void {
+  later(world, between(random, 1_000_000, 8_000_000), "administrator", () => {
+    const [member, priority] = [pick(random, world.members).id, between(random, 0, 4) - 1];
+    const change = { type: "set_leader_priority", member, priority } as const;
+    orderLeader(world, { type: "change_policy", changes: [change] });
+    changePriorities(world, random);
+  });
 }
 
 function describeOrder(what: AdminOrder): string {

@@ -154,7 +154,9 @@ async function changeMembers(
     new RegExp(`name:(${second!.name}|${third!.name})`),
   );
   await prints("member leader transfer nobody", "notfound");
-  await prints(`member leader_priority ${own.name} 5`, "notsupported");
+  await prints(`member leader_priority ${own.name} -- -5`, "Success");
+  await prints("member", "leader_priority:-5");
+  await prints(`member leader_priority ${own.name} 0`, "Success");
   await prints(`member leader transfer ${own.name}`, "Success");
   await prints(`member delete name ${second!.name}`, "Success");
   await prints(`member delete id ${third!.member_id}`, "Success");

@@ -273,6 +273,62 @@ export const PLACEMENT_BUGS: readonly PlantedBug[] = [
     scenarios: ["rearrangements"],
   },
   {
+    id: "H11",
+    name: "only one store of a node with a slow disk loses its leaders",
+    source: "Rutile 0.15.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/schedule/schedulers/evict.ts",
+        find: "evicted.stores.filter((store)",
+        replace: "evicted.stores.slice(0, 1).filter((store)",
+      },
+    ],
+    scenarios: ["scheduler"],
+  },
+  {
+    id: "H12",
+    name: "a store that stops is told to prefer a follower to a voter",
+    source: "Rutile 0.15.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/schedule/leader-ranks.ts",
+        find: "voters!(store) ? 1 : 2",
+        replace: "voters!(store) ? 2 : 1",
+      },
+    ],
+    scenarios: ["scheduler"],
+  },
+  {
+    id: "H13",
+    name: "a store that stops ignores which stores should lead",
+    source: "Rutile 0.15.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/store/drain/transfers.ts",
+        find: "attempt === 0 ? bestSuccessors",
+        replace: "attempt < 0 ? bestSuccessors",
+      },
+    ],
+    scenarios: ["administration"],
+  },
+  {
+    id: "H14",
+    name: "PD's leader hands over to a member of the same priority",
+    source: "the guarantees of leader priorities",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/placement/leader-priority.ts",
+        find: "priorityOf(peer) > priorityOf(config.id)",
+        replace: "priorityOf(peer) >= priorityOf(config.id)",
+      },
+    ],
+    scenarios: ["administration"],
+  },
+  {
     id: "H01",
     name: "a learner is promoted before the voter on its node is demoted",
     source: "the guarantees of nodes with several stores",

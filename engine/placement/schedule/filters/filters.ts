@@ -5,7 +5,7 @@ import { isJoint } from "../../catalog/peer.ts";
 import { loadOf, type RegionInfo } from "../../catalog/registry.ts";
 import { labelsOf } from "../../policy/region-labels.ts";
 import type { Rule } from "../../policy/rules.ts";
-import { indexMismatches, sharesNodeWith } from "../cluster/nodes.ts";
+import { indexMismatches, shareNode, sharesNodeWith } from "../cluster/nodes.ts";
 import { candidatesOf, isolationOf, meetsIsolationLevel, poolOf } from "../cluster/store-pool.ts";
 import { type StoreInfo, type StorePool, viewOf, type ViewState } from "../cluster/view.ts";
 import type { Draft } from "../context.ts";
@@ -15,7 +15,7 @@ import type { OperatorContext, OperatorState } from "../operators/state.ts";
 import { canAddPeer } from "../operators/store-limit.ts";
 
 export interface FilterState {
-  /** The store whose leaders `evict-slow-store-scheduler` moves away; 0 for none. */
+  /** `evict-slow-store-scheduler` moves the leaders off the node of this store; 0 for none. */
   readonly slowStore: number;
 }
 
@@ -24,8 +24,16 @@ export interface FilterContext extends OperatorContext {
 }
 
 export function setSlowStore(context: FilterContext, store: number): void {
-  assert(store === 0 || context.scheduling.slowStore === 0, "one slow store is evicted at a time");
+  assert(store === 0 || context.scheduling.slowStore === 0, "one slow node is evicted at a time");
   context.scheduling.slowStore = store;
+}
+
+/** The stores of a node share its disk, so they are all slow if one is. */
+export function isSlow(context: FilterContext, store: number): boolean {
+  const { slowStore } = context.scheduling;
+  return (
+    slowStore !== 0 && (store === slowStore || shareNode(viewOf(context).nodes, store, slowStore))
+  );
 }
 
 /** Continues the sentence "store 4 ...". */
@@ -78,7 +86,7 @@ export const isBusy = (context: FilterContext, store: StoreInfo): boolean =>
 
 function stateRejection(context: FilterContext, store: StoreInfo): Rejection | undefined {
   if (store.health !== "up") return UNHEALTHY[store.health];
-  if (store.id === context.scheduling.slowStore) return "is slow";
+  if (isSlow(context, store.id)) return "is slow";
   const stats = statsOf(context, store);
   // Repairs and evictions need a target even if there is no better one.
   if (stats?.isBusy === true && !isClusterBusy(context)) return "is busy";

@@ -3,12 +3,17 @@ import { byId, type RegionInfo, loadOf, regionsOn } from "../../catalog/registry
 import { minBy, sample } from "../choice.ts";
 import { viewOf } from "../cluster/view.ts";
 import { log } from "../context.ts";
-import { setSlowStore } from "../filters/filters.ts";
+import { isSlow, setSlowStore } from "../filters/filters.ts";
 import { leaderCandidates } from "../filters/moves.ts";
 import { leaderScore, statsOf } from "../filters/scores.ts";
 import { addOperator, hasRoom, lastOperator, runningOperator } from "../operators/controller.ts";
 import type { SchedulerContext } from "./selection.ts";
 import { continueScan } from "../timers.ts";
+
+interface NodeScore {
+  readonly stores: readonly number[];
+  readonly score: number;
+}
 
 const STORES = 4;
 const REGIONS_PER_STORE = 128;
@@ -28,45 +33,43 @@ export function evictLeaders(context: SchedulerContext): boolean {
   return stores.length > 0;
 }
 
-/**
- * Evicts a store only while it is the one slow store: several point to overload, not to a fault.
- */
+/** Evicts a node only while it is the one slow node: several point to overload, not to a fault. */
 export function evictSlowStore(context: SchedulerContext): boolean {
-  const { stores } = viewOf(context);
-  const evicted = stores.get(context.scheduling.slowStore);
-  if (evicted === undefined) {
-    const [slow, another] = [...stores.values()].filter(
-      (store) => store.health === "up" && (statsOf(context, store)?.slowScore ?? 0) >= SLOW_SCORE,
-    );
-    if (slow === undefined || another !== undefined || isOverloaded(context, slow.id)) return false;
-    setSlowStore(context, slow.id);
-    log(context, "warn", "evicting leaders from a slow store", { store: slow.id });
+  const { slowStore } = context.scheduling;
+  const nodes = nodeScores(context);
+  if (slowStore === 0) {
+    const [slow, another] = nodes.filter(({ score }) => score >= SLOW_SCORE);
+    if (slow === undefined || another !== undefined || isOverloaded(nodes, slow)) return false;
+    setSlowStore(context, slow.stores[0]!);
+    for (const store of slow.stores)
+      log(context, "warn", "evicting leaders from a slow store", { store });
     return true;
   }
-  if (
-    evicted.health !== "up" ||
-    (statsOf(context, evicted)?.slowScore ?? 0) <= RECOVERED_SCORE ||
-    isOverloaded(context, evicted.id)
-  ) {
+  const evicted = nodes.find(({ stores }) => isSlow(context, stores[0]!));
+  if (evicted === undefined || evicted.score <= RECOVERED_SCORE || isOverloaded(nodes, evicted)) {
     releaseSlowStore(context);
     return false;
   }
-  if (!hasLeaders(context, evicted.id)) return false;
-  evict(context, evicted.id, "evict-slow-store");
-  return true;
+  const leading = evicted.stores.filter((store) => hasLeaders(context, store));
+  for (const store of sample(leading, STORES, context.now.monotonicMs))
+    evict(context, store, "evict-slow-store");
+  return leading.length > 0;
 }
 
-/** Whether half of the other stores are getting slow too. More leaders would make that worse. */
-function isOverloaded(context: SchedulerContext, slow: number): boolean {
-  const others = [...viewOf(context).stores.values()].filter(
-    ({ id, health }) => id !== slow && health === "up",
-  );
-  return (
-    2 *
-      others.filter((store) => (statsOf(context, store)?.slowScore ?? 0) >= STRAINED_SCORE)
-        .length >=
-    others.length
-  );
+/** The stores that are up, by node. A node has the worst score of its stores. */
+function nodeScores(context: SchedulerContext): readonly NodeScore[] {
+  const { stores, nodes } = viewOf(context);
+  const up = [...stores.values()].filter(({ health }) => health === "up");
+  return [...Map.groupBy(up, ({ id }) => nodes.get(id)?.node ?? id).values()].map((own) => ({
+    stores: own.map(({ id }) => id),
+    score: Math.max(...own.map((store) => statsOf(context, store)?.slowScore ?? 0)),
+  }));
+}
+
+/** Whether half of the other nodes are getting slow too. More leaders would make that worse. */
+function isOverloaded(nodes: readonly NodeScore[], slow: NodeScore): boolean {
+  const strained = nodes.filter((node) => node !== slow && node.score >= STRAINED_SCORE);
+  return 2 * strained.length >= nodes.length - 1;
 }
 
 export function releaseSlowStore(context: SchedulerContext): void {

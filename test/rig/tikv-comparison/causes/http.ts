@@ -35,7 +35,7 @@ const MISSING_SETTINGS = wordsOf(`
   server-memory-limit server-memory-limit-gc-trigger
   slow-store-evicting-affected-store-ratio-threshold split-scatter-schedule-limit
   split-thresholds src-tolerance-ratio store-limit store-limit-version strict-picking-store
-  strictly-match-label switch-witness-interval tso-proxy-recv-from-client-timeout
+  switch-witness-interval tso-proxy-recv-from-client-timeout
   tso-update-physical-interval use-region-storage witness-schedule-limit write-leader-priorities
   write-peer-priorities`);
 
