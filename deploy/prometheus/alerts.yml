@@ -88,6 +88,23 @@ groups:
           summary: There are {{ $value }} regions that lack a working replica.
           description: Check that enough stores are up and match the placement rules.
 
+      # A cluster within one zone, or on one node, is not meant to survive its loss.
+      - alert: RutileWouldNotSurviveLoss
+        expr: min by (level) (pd_survives_loss) == 0 and max by (level) (pd_failure_domains) > 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: The loss of one {{ $labels.level }} could stop the cluster.
+          description: rutile ctl health names the cause. Add or label stores, or change the placement rules.
+
+      - alert: RutileStoreLacksLabel
+        expr: max by (label) (pd_stores_without_label) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: There are {{ $value }} stores without the location label {{ $labels.label }}.
+          description: rutile ctl health names them. Set it with rutile ctl store label.
+
       - alert: RutileWritesQueued
         expr: tikv_store_writes_waiting > 0
         for: 5m

@@ -1,6 +1,7 @@
 /**
  * The settings of a placement member: its flags, its file and the defaults, in that order.
  */
+import type { Label } from "./kinds.ts";
 import { DEFAULT_PLAN } from "../../client/core/gc/collector.ts";
 import type { CollectionPlan } from "../../client/core/gc/collector.ts";
 import { DEFAULT_CONFIG } from "../../engine/placement/index.ts";
@@ -53,6 +54,7 @@ export interface PdFlags extends LogFlags {
 
 export interface PdSettings extends LogSettings {
   readonly name: string;
+  readonly labels: readonly Label[];
   readonly dataDir: string;
   readonly clientListen: readonly Address[];
   readonly peerListen: readonly Address[];
@@ -149,6 +151,7 @@ export function pdSettings(flags: PdFlags, file: PdFile, seeds: Seeds): Result<P
     ok: true,
     value: {
       name,
+      labels: file["labels"] ?? [],
       dataDir: flags.dataDir ?? file["data-dir"] ?? `default.${name}`,
       clientListen: clientListen.value,
       peerListen: peerListen.value,

@@ -10,6 +10,7 @@ import type {
   Traffic,
 } from "../../engine/placement/admin/dashboard-types.ts";
 import { finishedOperators, runningOperators } from "../../engine/placement/admin/queries.ts";
+import { labelWarnings } from "../../engine/placement/admin/redundancy/survival.ts";
 import type { CallContext } from "../../engine/placement/answer.ts";
 import type { RegionInfo } from "../../engine/placement/catalog/registry.ts";
 import { describeStep, type Operator } from "../../engine/placement/schedule/operators/operator.ts";
@@ -21,6 +22,7 @@ import { blockedRepairs } from "./repairs.ts";
 import { reportedFindings } from "./reports.ts";
 import { ServiceTally } from "./service.ts";
 import { borderKind, clockWarnings, SILENT, storeRows } from "./stores.ts";
+import { liveSurvival } from "./survival.ts";
 import { borderText, shortText } from "./text.ts";
 
 const MAX_STORES = 200;
@@ -47,7 +49,9 @@ export async function overviewOf(
     (a, b) => storeProblems(b).length - storeProblems(a).length,
   );
   const service = new ServiceTally(context, stores);
-  const { regions, unhealthyRegions, holes } = await checkRegions(context, service);
+  const tally = liveSurvival(context, stores, members);
+  const { regions, unhealthyRegions, holes } = await checkRegions(context, [service, tally]);
+  const survival = tally.verdict();
   const reported = reportedFindings(context, stores);
   const total = (field: keyof Traffic): number => stores.reduce((sum, row) => sum + row[field], 0);
   const running = runningOperators(context).toSorted((a, b) => a.createdMs - b.createdMs);
@@ -55,6 +59,7 @@ export async function overviewOf(
   const warnings = [
     ...gc.warnings,
     ...reported.warnings,
+    ...(survival === undefined ? [] : labelWarnings(survival)),
     ...clockWarnings(context),
     ...loadWarnings(context),
   ];
@@ -67,7 +72,8 @@ export async function overviewOf(
       ...(await blockedRepairs(context)),
       ...reported.problems,
     ]),
-    service: service.describe(members, holes),
+    service: service.describe(holes),
+    survival,
     ...(warnings.length > 0 && { warnings }),
     members,
     stores: {
@@ -98,7 +104,7 @@ const missingMember = ({ catalog }: CallContext, members: readonly MemberRow[]):
 
 async function checkRegions(
   context: CallContext,
-  service: ServiceTally,
+  tallies: readonly Pick<ServiceTally, "add">[],
 ): Promise<Pick<Overview, "regions" | "unhealthyRegions"> & { readonly holes: number }> {
   const regions = { count: 0, sizeBytes: 0, unmeasured: 0, problems: { ...NO_PROBLEMS } };
   const byWorst = new Map<string, RegionInfo[]>(Object.keys(NO_PROBLEMS).map((name) => [name, []]));
@@ -110,7 +116,7 @@ async function checkRegions(
       regions.count += 1;
       regions.sizeBytes += info.approximateBytes;
       if (info.approximateBytes === 0) regions.unmeasured += 1;
-      service.add(info);
+      for (const tally of tallies) tally.add(info);
       if (info.region.startKey !== covered) holes += 1;
       covered = info.region.endKey;
       const problems = problemsOf(context, info);

@@ -3,6 +3,7 @@
  */
 import { type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import type { Findings, Members } from "../../engine/placement/admin/dashboard-types.ts";
+import { findPeer } from "../../engine/placement/catalog/peers.ts";
 import { byId, size } from "../../engine/placement/catalog/registry.ts";
 import { leaderOf, membersOf } from "../../engine/placement/index.ts";
 import { leaderPriority } from "../../engine/placement/policy/policy.ts";
@@ -96,7 +97,7 @@ function keyIn(query: URLSearchParams, name: string): Key {
   return keyFromBytes(Buffer.from(text, "base64url"));
 }
 
-function localMembers({ driver: { state }, members }: ApiContext): Members {
+export function localMembers({ driver: { state }, members }: ApiContext): Members {
   const all = membersOf(state).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const leader = leaderOf(state);
   return {
@@ -106,6 +107,8 @@ function localMembers({ driver: { state }, members }: ApiContext): Members {
       url: shortText(members.clientUrls(name)[0] ?? ""),
       leader: name === leader?.name,
       priority: leaderPriority(state.catalog.policy, id) || undefined,
+      isLearner: findPeer(state.catalog.peers, id)?.role === "learner" || undefined,
+      labels: members.labels(name),
       reachable: members.answers(name),
       problem: members.problem(name),
     })),

@@ -171,7 +171,7 @@ class Member {
     });
     this.#members = createMemberDirectory(
       name,
-      clientUrls,
+      { clientUrls, labels: settings.labels },
       () => engine.membersOf(this.#driver.state),
       () => checks.problems(this.#driver.state, readClocks().monotonicMs),
       (member) => this.#locator.peerUrls(member),

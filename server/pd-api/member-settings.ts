@@ -24,6 +24,7 @@ function computedValues(settings: PdSettings): Readonly<Record<string, unknown>>
   const founders = placement.joins === true ? [] : placement.members;
   return {
     name: settings.name,
+    labels: Object.fromEntries(settings.labels.map(({ key, value }) => [key, value])),
     "data-dir": settings.dataDir,
     "client-urls": urls(settings.clientListen),
     "advertise-client-urls": settings.clientUrls.join(),

@@ -8,6 +8,7 @@ import { json } from "../../runtime/http/server.ts";
 import type { Page } from "../../runtime/http/server.ts";
 import { clientTls } from "../../runtime/network/tls.ts";
 import type { NodeTls } from "../../runtime/network/tls.ts";
+import { type Label, READERS } from "../config/kinds.ts";
 import type { MemberProblems } from "./member-problems.ts";
 
 /** The route of `MemberDirectory.page`, on the peer port. */
@@ -16,6 +17,8 @@ export const MEMBER_PATH = "/rutile/member";
 export interface MemberDirectory {
   /** Empty until the member has answered. */
   clientUrls(name: string): readonly string[];
+  /** Undefined until the member has answered, and if it has none. */
+  labels(name: string): readonly Label[] | undefined;
   /** The member's peer URLs, corrected if it has moved (`member-locator.ts`). */
   readonly peerUrls: (member: Pick<Member, "name" | "peerUrls">) => readonly string[];
   /** Whether the member answered the last poll. Always true of this member. */
@@ -34,8 +37,13 @@ interface Member {
   readonly clientUrls: readonly string[];
 }
 
-interface Report {
+/** What a member's configuration says of it. */
+interface Description {
   readonly clientUrls: readonly string[];
+  readonly labels: readonly Label[];
+}
+
+interface Report extends Description {
   readonly problems: MemberProblems;
 }
 
@@ -48,13 +56,13 @@ const MAX_PROBLEM_LENGTH = 512;
 
 export function createMemberDirectory(
   self: string,
-  clientUrls: readonly string[],
+  description: Description,
   members: () => readonly Member[],
   localProblems: () => MemberProblems,
   peerUrls: MemberDirectory["peerUrls"],
   tls: NodeTls | undefined,
 ): MemberDirectory {
-  const urls = new Map<string, readonly string[]>([[self, clientUrls]]);
+  const described = new Map([[self, description]]);
   /** Holds the results of the last poll, with undefined for a member that did not answer. */
   let reports = new Map<string, Report | undefined>();
   let polledAt = 0;
@@ -76,7 +84,7 @@ export function createMemberDirectory(
     const others = members().filter(({ name }) => name !== self);
     const fetching = others.map(async (member) => {
       const report = await fetchReport({ ...member, peerUrls: peerUrls(member) }, tls);
-      if (report !== undefined) urls.set(member.name, report.clientUrls);
+      if (report !== undefined) described.set(member.name, report);
       return [member.name, report] as const;
     });
     reports = new Map(await Promise.all(fetching));
@@ -98,7 +106,11 @@ export function createMemberDirectory(
   void pollIfDue();
   return {
     clientUrls: (name) =>
-      urls.get(name) ?? members().find((one) => one.name === name)?.clientUrls ?? [],
+      (described.get(name) ?? members().find((one) => one.name === name))?.clientUrls ?? [],
+    labels(name) {
+      const labels = described.get(name)?.labels;
+      return labels?.length === 0 ? undefined : labels;
+    },
     peerUrls,
     answers,
     problem,
@@ -108,7 +120,8 @@ export function createMemberDirectory(
         .filter((name) => !answers(name))
         .map((name) => [name, `is unreachable from ${self}`] as const);
       const problems = Object.fromEntries([...localProblems(), ...unreachable]);
-      return json({ name: self, client_urls: clientUrls, problems });
+      const labels = Object.fromEntries(description.labels.map(({ key, value }) => [key, value]));
+      return json({ name: self, client_urls: description.clientUrls, labels, problems });
     },
     stop() {
       stopped = true;
@@ -130,7 +143,9 @@ async function fetchReport(
       const problems = Object.entries(page["problems"] ?? {}).map(
         ([member, text]) => [member, String(text).slice(0, MAX_PROBLEM_LENGTH)] as const,
       );
+      const labels = READERS.labels(page["labels"]);
       return {
+        labels: labels.ok ? labels.value : [],
         clientUrls: clientUrls.filter((item) => typeof item === "string"),
         problems: new Map(problems),
       };

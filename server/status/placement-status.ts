@@ -50,7 +50,7 @@ export function placementRoutes(observed: Observed): Routes {
     ...api,
     [SET_CONFIG, withLogLevel(api.get(SET_CONFIG)!, observed.logger)],
     ...dashboardRoutes(observed, observed.heat),
-    ["/metrics", metricsWithRegionStatus(metrics, () => observed.driver.state)],
+    ["/metrics", metricsWithRegionStatus(metrics, observed)],
   ]);
 }
 

@@ -5,6 +5,7 @@ import type {
   Members,
   Overview,
 } from "../../engine/placement/admin/dashboard-types.ts";
+import { survivalLines } from "../../engine/placement/admin/redundancy/survival.ts";
 import { element } from "../picture/element.ts";
 import { age, clock, plural } from "./format.ts";
 import { HeatSection } from "./heat-section.ts";
@@ -28,6 +29,7 @@ const members = element("div", { id: "members", class: "badges" });
 const updated = element("div", { id: "updated", class: "soft" });
 const status = element("div", { id: "status", role: "status" });
 const warnings = element("ul", { id: "warnings", class: "warn", "aria-label": "Warnings" });
+const survival = element("ul", { id: "survival", "aria-label": "Redundancy" });
 const totals = box("totals");
 const heat = new HeatSection(() => void refresh());
 const tables = [
@@ -39,6 +41,7 @@ const tables = [
 const main = element(
   "main",
   { hidden: "" },
+  survival,
   warnings,
   totals,
   heat.root,
@@ -92,6 +95,9 @@ function show(overview: Overview, map: HeatMap): void {
   const calm =
     count === 0 ? "no problems found" : `replicas lag or move in ${plural(count, "region")}`;
   showStatus(tone, title, problems.length > 0 ? problems : [calm], overview.service);
+  const verdict = overview.regions.count === 0 ? [] : survivalLines(overview.survival);
+  survival.className = overview.survival?.levels.every((one) => one.survives) ? "soft" : "warn";
+  update(survival, ...verdict.map((line) => element("li", {}, line)));
   update(warnings, ...(overview.warnings ?? []).map((line) => element("li", {}, line)));
   update(identity, `${overview.version} · cluster ${overview.clusterId}`);
   update(updated, `updated ${clock(updatedMs)}`);

@@ -10,6 +10,8 @@ import type {
   Overview,
   StoreRow,
 } from "../../../engine/placement/admin/dashboard-types.ts";
+import { type Survival, survivalLines, survivalText } from "../../../engine/placement/admin/redundancy/survival.ts";
+import { isUnavailable } from "../../../server/dashboard/health.ts";
 import { HEALTH_SERVICE } from "../../../engine/protocol/services.ts";
 import { PdAccess } from "../../backup/pd-access.ts";
 import { unfinishedRestores } from "../../backup/restore-records.ts";
@@ -30,6 +32,8 @@ interface Report extends Health {
    * there are none.
    */
   readonly warnings?: readonly string[];
+  /** Whether any one node or zone may be lost. It does not affect the status. */
+  readonly survival?: Survival & { readonly text: string };
   /** Absent without a reply from a leader. */
   readonly cluster?: Pick<Overview, "members" | "regions"> & {
     readonly id: string;
@@ -47,8 +51,8 @@ const SERVING = 1;
 
 export async function health(flags: SessionFlags): Promise<void> {
   const report = await withSession(flags, check).catch((error: unknown): Report => {
-    const isUnavailable = error instanceof CommandError && error.status === EXIT.unavailable;
-    if (!isUnavailable && !(error instanceof ClientError)) throw error;
+    const isSilent = error instanceof CommandError && error.status === EXIT.unavailable;
+    if (!isSilent && !(error instanceof ClientError)) throw error;
     return { status: "unavailable", problems: [error.message] };
   });
   process.exitCode = STATUSES[report.status];
@@ -61,11 +65,13 @@ async function check(session: Session): Promise<Report> {
   const timestamp = await cluster.placement.timestamp(session.backoff());
   const all = await fetchStores(session);
   const expected = all.filter(({ state }) => state === "Up" || state === "Offline");
-  const failures: string[] = [];
+  const silent = new Map<StoreRow, string>();
   for (let at = 0; at < expected.length; at += PARALLEL_PROBES) {
-    const probes = expected.slice(at, at + PARALLEL_PROBES).map((one) => probe(one, connection));
-    failures.push(...(await Promise.all(probes)).filter((failure) => failure !== undefined));
+    const batch = expected.slice(at, at + PARALLEL_PROBES);
+    const found = await Promise.all(batch.map((one) => probe(one, connection)));
+    for (const [i, failure] of found.entries()) if (failure) silent.set(batch[i]!, failure);
   }
+  const failures = [...silent.values()];
   const stores = { count: all.length, serving: expected.length - failures.length };
   let { status } = overview.health;
   const restores = await restoresOf(session);
@@ -88,7 +94,16 @@ async function check(session: Session): Promise<Report> {
     regions,
     ...(indexes?.isCut === true && { indexesUnchecked: true }),
   };
-  return { status, problems, ...(warnings.length > 0 && { warnings }), cluster: summary };
+  // The leader has not noticed a store that fails only the probe, so its yes would be outdated.
+  const isOutdated = expected.some((store) => silent.has(store) && !isUnavailable(store));
+  const survival = isOutdated ? undefined : overview.survival;
+  return {
+    status,
+    problems,
+    ...(warnings.length > 0 && { warnings }),
+    ...(survival && { survival: { ...survival, text: survivalText(survival) } }),
+    cluster: summary,
+  };
 }
 
 function restoresOf({ cluster, connection, options }: Session): Promise<string[]> {
@@ -115,7 +130,7 @@ export async function probe(
   return `store ${id} at ${address}: ${cause}`;
 }
 
-function linesOf({ status, problems, warnings = [], cluster }: Report): readonly string[] {
+function linesOf({ status, problems, warnings = [], survival, cluster }: Report): readonly string[] {
   const notes = [...problems, ...warnings.map((warning) => `warning: ${warning}`)];
   const verdict = [status, ...notes.map((note) => `  ${note}`)];
   if (cluster === undefined) return verdict;
@@ -130,5 +145,6 @@ function linesOf({ status, problems, warnings = [], cluster }: Report): readonly
     `stores   ${stores.serving} of ${stores.count} serving`,
     `regions  ${regions.count}`,
     ...(cluster.indexesUnchecked ? ["indexes  not all checked: see rutile ctl collections"] : []),
+    ...(regions.count === 0 ? [] : ["", ...survivalLines(survival)]),
   ];
 }

@@ -33,12 +33,12 @@ const RETRY_MS = 500;
 export async function decide(session: Session, change: Change): Promise<Explained> {
   const [stores, rows] = [await allStores(session), await fetchStores(session)];
   const members = concernsMembers(change) ? await fetchMembers(session) : [];
-  const hasRegions = concernsRegions(change);
+  const hasRegions = concernsRegions(change) || change.type === "set_rules";
   const layout: Layout = {
     stores,
     members,
-    rules: hasRegions || change.type === "set_rules" ? await fetchRules(session) : defaultRules(),
-    regions: hasRegions ? await allRegions(session) : [],
+    rules: hasRegions ? await fetchRules(session) : defaultRules(),
+    regions: hasRegions && stores.length > 0 ? await allRegions(session) : [],
     ...(await spaceOf(session, change, rows)),
   };
   const { close, ...probes } = storeProbes(session, rows);
@@ -117,7 +117,7 @@ export interface Approval {
   readonly warnings?: readonly string[];
 }
 
-/** Refuses `action` unless the check approves. Dropping copies also needs consent. */
+/** Refuses `action` unless the check approves. A loss of redundancy also needs consent. */
 export async function approve(
   session: Session,
   flags: OperateFlags,

@@ -2,6 +2,7 @@
  * The replies under `/dashboard/api`, which the page and `rutile ctl` read. They are declared here
  * because `runtime/` and `web/` share only the engine.
  */
+import type { Survival } from "./redundancy/survival.ts";
 import type { StateName } from "../schedule/cluster/view.ts";
 import type { StoredBytes, UncompressedBytes } from "../../base/sizes.ts";
 
@@ -18,6 +19,9 @@ export interface MemberRow {
   readonly leader: boolean;
   /** Its leader priority, unless that is 0. */
   readonly priority?: number | undefined;
+  readonly isLearner?: true | undefined;
+  /** From its configuration file. */
+  readonly labels?: StoreRow["labels"] | undefined;
   readonly reachable: boolean;
   /** Why it cannot count towards a quorum, such as `knows no leader`. */
   readonly problem?: string | undefined;
@@ -144,10 +148,10 @@ export interface Overview {
   readonly clusterId: string;
   readonly version: string;
   readonly health: Health;
-  /**
-   * Whether the data is served, and then what one more loss would do. A leader of 0.13.0 omits it.
-   */
+  /** Whether the data is served. A leader of 0.13.0 omits it. */
   readonly service?: readonly string[];
+  /** It does not affect the health. Absent until the leader knows which stores run. */
+  readonly survival?: Survival | undefined;
   /** Warnings do not affect the health. The field is absent if there are none. */
   readonly warnings?: readonly string[];
   readonly members: readonly MemberRow[];

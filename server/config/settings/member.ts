@@ -10,6 +10,14 @@ export const MEMBER_SETTINGS = {
     default: DEFAULT_NAME as string,
     meaning: "name of this member, which must never change. It may not contain spaces, `=` or `,`",
   },
+  labels: {
+    kind: "labels",
+    defaultText: "those of the stores on its host",
+    meaning: [
+      'where this member is, as in `{ zone = "a" }`. It serves only to judge',
+      "[whether a zone may fail](../operate/scheduling.md#whether-a-zone-may-fail)",
+    ],
+  },
   "data-dir": { kind: "text", defaultText: "default.NAME", meaning: "directory of the data" },
   "client-urls": {
     kind: "texts",

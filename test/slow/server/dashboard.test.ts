@@ -1,4 +1,5 @@
 /** The dashboard's replies, from the real placement core with modelled stores. */
+import { survivalText } from "../../../engine/placement/admin/redundancy/survival.ts";
 import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { borderAt, Model } from "../../rig/placement/model.ts";
@@ -301,20 +302,21 @@ test("data does not count as served if its stores reach PD, but elect no leader"
     model.stores[storeId - 1]!.heartbeatAtMs = Number.POSITIVE_INFINITY;
     member.send("StoreHeartbeat", request, () => undefined);
     model.run(100);
-    return (await overviewOf(member.context, [])).service?.join(" ");
+    const { service = [], survival } = await overviewOf(member.context, []);
+    return [...service, survivalText({ levels: survival!.levels.slice(0, 1) })].join(" ");
   };
   // Store 4 has only a leftover of that region.
   assert.is(
     await afterReportOf(4),
-    "All data is served. It would survive the loss of any one node.",
+    "All data is served. survives the loss of any node: yes",
   );
   assert.is(
     await afterReportOf(2),
-    "All data is served. The loss of store 1 or 3 would stop 2 of 3 regions.",
+    "All data is served. survives the loss of any node: no (store 1 holds 1 of 3 voters of 2 regions, and 1 more has failed)",
   );
   assert.is(
     await afterReportOf(3),
-    "It is not known whether the data in 2 of 3 regions is served. The loss of store 1 or 4 would stop 1 of 3 regions.",
+    "It is not known whether the data in 2 of 3 regions is served. survives the loss of any node: no (a quorum is missing in 2 regions; 3 regions are at risk in all)",
   );
 });
 

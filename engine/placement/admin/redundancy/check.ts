@@ -6,6 +6,7 @@
  */
 import { StoreState } from "../../../protocol/gen/metapb.ts";
 import { type Move, moveProblems } from "./capacity.ts";
+import { survivalLosses } from "./forecast.ts";
 import { counts, linkProblem, quorumObjection } from "./quorum.ts";
 import { moveLosses, regionObjections, storeName } from "./regions.ts";
 import { checkRules, movesVoters } from "./rules.ts";
@@ -29,11 +30,15 @@ export function checkRedundancy(change: Change, layout: Layout, evidence: Eviden
     objections.push({ cause: "unreachable", text: `voters would move, but ${link}` });
   if (change.type === "set_rules") {
     const ofRules = checkRules(change, layout, evidence);
-    return { ...ofRules, objections: [...ofRules.objections, ...objections] };
+    return {
+      ...ofRules,
+      objections: [...ofRules.objections, ...objections],
+      losses: [...ofRules.losses, ...survivalLosses(change, layout, evidence)],
+    };
   }
   if (change.type === "move_replicas")
     return { objections, warnings: [], losses: moveLosses(change, layout, evidence) };
-  const losses = change.type === "remove_member" ? memberLosses(change, layout, evidence) : [];
+  const losses = change.type === "remove_member" ? memberLosses(change, layout, evidence) : survivalLosses(change, layout, evidence);
   if (change.type !== "remove_stores") return { objections, warnings: [], losses };
   const running = change.stores.filter((id) => evidence.stores.get(id)?.isServing !== false);
   if (change.isLost && running.length > 0) {

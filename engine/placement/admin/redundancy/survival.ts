@@ -127,13 +127,15 @@ export const labelWarnings = ({ unlabelled }: Survival): readonly string[] =>
     return `${subject} ${listed(stores)} ${rest} ${label}, and may be in any ${label}: ${advice}`;
   });
 
-/** What a `yes` leaves out, as in `the zone of member pd1 is not known, and so not judged`. */
-export function unplacedNote({ levels }: Survival): string | undefined {
+/** The verdict for an operator, and what its `yes` leaves out. */
+export function survivalLines(survival: Survival | undefined): readonly string[] {
+  if (survival === undefined) return ["survives the loss of any node: not known at the moment"];
   const { level, unplacedMembers: names = [] } =
-    levels.findLast((one) => one.survives && one.unplacedMembers.length > 0) ?? {};
-  if (level === undefined) return undefined;
+    survival.levels.findLast((one) => one.survives && one.unplacedMembers.length > 0) ?? {};
+  if (level === undefined) return [survivalText(survival)];
   const members = `${names.length === 1 ? "member" : "members"} ${listed(names)}`;
-  return `the ${level} of placement ${members} is not known, and so not judged`;
+  const note = `this leaves out placement ${members}, whose ${level} is not known`;
+  return [survivalText(survival), `${note}: set labels in the configuration of each member`];
 }
 
 /** Whether the loss of some domain of `level` would leave `region` without a quorum. */

@@ -82,7 +82,7 @@ export interface Decision {
   readonly objections: readonly Objection[];
   /** Stores that must follow the change. */
   readonly warnings: readonly string[];
-  /** Copies that the change drops, so that fewer nodes may fail afterwards. */
+  /** Why fewer nodes or zones may fail afterwards. The operator must agree. */
   readonly losses: readonly string[];
 }
 
