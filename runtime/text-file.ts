@@ -11,3 +11,19 @@ export const decodeText = (bytes: Uint8Array): string =>
 /** For readers that name the line of an invalid byte themselves. UTF-8 stays as it is. */
 export const asUtf8 = (bytes: Uint8Array): Uint8Array =>
   encodingOf(bytes) === "utf-8" ? bytes : Buffer.from(decodeText(bytes));
+
+/** An error names the line. */
+export function parseJson(bytes: Uint8Array): unknown {
+  const text = decodeText(bytes);
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    const message = (error as Error).message.replace(/\s+/g, " ");
+    const position = /at position (\d+)/.exec(message)?.[1];
+    const line =
+      position === undefined
+        ? ""
+        : ` in line ${text.slice(0, Number(position)).split("\n").length}`;
+    throw new Error(`invalid JSON${line}: ${message}`, { cause: error });
+  }
+}

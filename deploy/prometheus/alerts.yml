@@ -90,19 +90,19 @@ groups:
 
       # A cluster within one zone, or on one node, is not meant to survive its loss.
       - alert: RutileWouldNotSurviveLoss
-        expr: min by (level) (pd_survives_loss) == 0 and max by (level) (pd_failure_domains) > 1
-        for: 30m
+        expr: min by (level) (pd_survives_loss) == 0 and (max by (level) (pd_failure_domains) > 1)
+        for: 20m
         labels: { severity: warning }
         annotations:
           summary: The loss of one {{ $labels.level }} could stop the cluster.
           description: rutile ctl health names the cause. Add or label stores, or change the placement rules.
 
       - alert: RutileStoreLacksLabel
-        expr: max by (label) (pd_stores_without_label) > 0
-        for: 30m
+        expr: max(pd_stores_without_label) > 0
+        for: 20m
         labels: { severity: warning }
         annotations:
-          summary: There are {{ $value }} stores without the location label {{ $labels.label }}.
+          summary: There are {{ $value }} stores that lack a location label.
           description: rutile ctl health names them. Set it with rutile ctl store label.
 
       - alert: RutileWritesQueued

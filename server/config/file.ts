@@ -119,11 +119,26 @@ function readKey(reading: Reading, path: string, value: unknown): void {
   } else if (isTable(value)) {
     for (const [key, inner] of Object.entries(value)) {
       const child = `${path}.${key}`;
-      if (upstream.keys.has(path) && !names.has(child)) reading.ignored.push(child);
+      if (!names.has(child) && takesAnyKey(reading, path, key)) ignore(reading, child);
       else readKey(reading, child, inner);
     }
-  } else if (upstream.keys.has(path)) reading.ignored.push(path);
+  } else if (upstream.keys.has(path)) ignore(reading, path);
   else problems.push([path, `${path} must be a table`]);
+}
+
+/**
+ * A newer TiKV or PD adds keys. In a table of which Rutile uses nothing, an unknown key can have no
+ * effect whatever it means, unless it is a line for the top of the file that was appended.
+ */
+function takesAnyKey({ schema, upstream }: Reading, table: string, key: string): boolean {
+  if (upstream.keys.has(table)) return true;
+  const used = [...Object.keys(schema), ...upstream.restricted.keys()];
+  return !used.includes(key) && !used.some((path) => path.startsWith(`${table}.`));
+}
+
+function ignore({ ignored, upstream }: Reading, path: string): void {
+  const replacement = upstream.replacements?.get(path);
+  ignored.push(replacement === undefined ? path : `${path} (${replacement})`);
 }
 
 function hintFor(path: string, schema: Reading["schema"], names: Reading["names"]): string {
@@ -131,7 +146,9 @@ function hintFor(path: string, schema: Reading["schema"], names: Reading["names"
   if (nearest !== undefined) return ` (did you mean ${nearest}?)`;
   // A line that is appended to a file belongs to its last table.
   const last = path.slice(path.lastIndexOf(".") + 1);
-  return Object.hasOwn(schema, last) ? ` (move ${last} above the first [table])` : "";
+  return Object.hasOwn(schema, last)
+    ? ` (move ${last} above the first [table])`
+    : " (correct or remove it)";
 }
 
 const isEmpty = (value: unknown): boolean =>

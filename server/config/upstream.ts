@@ -14,6 +14,8 @@ export interface Upstream {
   readonly keys: ReadonlySet<string>;
   /** Applies only to keys that the schema lacks. */
   readonly restricted: ReadonlyMap<string, Restriction>;
+  /** What to use instead of some of `keys`. */
+  readonly replacements?: ReadonlyMap<string, string>;
   /** Translates the special values of an implemented key; undefined selects the default. */
   readonly translate: (key: string, value: unknown) => unknown;
 }
@@ -57,6 +59,9 @@ export const TIKV_UPSTREAM: Upstream = {
 export const PD_UPSTREAM: Upstream = {
   ...NO_UPSTREAM,
   keys: pathsOf(PD_KEYS),
+  replacements: new Map([
+    ["label-property.reject-leader", "use a placement rule with the role follower instead"],
+  ]),
   restricted: new Map<string, Restriction>([
     ["force-new-cluster", [[false], "a member cannot drop the others without a quorum"]],
     ["initial-cluster-state", [["new", ""], "initial-cluster only creates a new cluster"]],

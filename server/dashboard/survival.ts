@@ -72,4 +72,3 @@ const storesWithoutLeader = (context: CallContext): readonly number[] =>
     const down = peers.filter((peer) => isDown(context, info, peer));
     return hasQuorum(peers, down) && peers.some(({ storeId }) => storeId === id) ? [id] : [];
   });
-

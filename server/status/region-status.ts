@@ -46,11 +46,13 @@ export function metricsWithRegionStatus(metrics: Metrics, api: ApiContext): Answ
   gauge("pd_failure_domains", "Number of nodes, hosts or zones with stores", () =>
     byLevel(({ domains }) => domains),
   );
-  gauge("pd_stores_without_label", "Number of stores that lack a location label of others", () =>
-    last.survival?.unlabelled.map(({ label, stores }) => ({
-      labels: { label },
-      value: stores.length,
-    })),
+  gauge(
+    "pd_stores_without_label",
+    "Number of stores that lack a location label of others",
+    () =>
+      last.survival && [
+        { value: new Set(last.survival.unlabelled.flatMap(({ stores }) => stores)).size },
+      ],
   );
   return async () => {
     scan ??= countRegions(api).finally(() => (scan = undefined));
@@ -72,7 +74,10 @@ async function countRegions(api: ApiContext): Promise<Scan> {
     for (const count of counts) if (matchesCheck(context, info, count.check)) count.value += 1;
   }
   return {
-    checks: counts.map(({ check, value }) => ({ labels: { type: `${check}-region-count` }, value })),
+    checks: counts.map(({ check, value }) => ({
+      labels: { type: `${check}-region-count` },
+      value,
+    })),
     survival: tally.verdict(),
   };
 }

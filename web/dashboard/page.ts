@@ -96,7 +96,7 @@ function show(overview: Overview, map: HeatMap): void {
     count === 0 ? "no problems found" : `replicas lag or move in ${plural(count, "region")}`;
   showStatus(tone, title, problems.length > 0 ? problems : [calm], overview.service);
   const verdict = overview.regions.count === 0 ? [] : survivalLines(overview.survival);
-  survival.className = overview.survival?.levels.every((one) => one.survives) ? "soft" : "warn";
+  survival.className = overview.survival?.levels.every((one) => one.survives) ? "good" : "warn";
   update(survival, ...verdict.map((line) => element("li", {}, line)));
   update(warnings, ...(overview.warnings ?? []).map((line) => element("li", {}, line)));
   update(identity, `${overview.version} · cluster ${overview.clusterId}`);

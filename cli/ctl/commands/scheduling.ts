@@ -39,11 +39,12 @@ export function addSchedulingCommands(ctl: Command): void {
   const rule = group("rule", "manage placement rules");
   rule("list", "list the rules", rules.listRules);
   rule("show <group>", "print a group as JSON, for rule set", rules.showRules);
-  rule("set <file>", "replace the groups in a JSON file; - is standard input", rules.setRules, [
-    WAIT,
-    YES,
-    FORCE,
-  ]);
+  rule(
+    "set <file>",
+    "set the groups or rules in a JSON file; - is standard input",
+    rules.setRules,
+    [WAIT, YES, FORCE],
+  );
   rule("remove <group> [id]", "remove a group, or one of its rules", rules.removeRules, [
     WAIT,
     YES,

@@ -10,7 +10,11 @@ import type {
   Overview,
   StoreRow,
 } from "../../../engine/placement/admin/dashboard-types.ts";
-import { type Survival, survivalLines, survivalText } from "../../../engine/placement/admin/redundancy/survival.ts";
+import {
+  type Survival,
+  survivalLines,
+  survivalText,
+} from "../../../engine/placement/admin/redundancy/survival.ts";
 import { isUnavailable } from "../../../server/dashboard/health.ts";
 import { HEALTH_SERVICE } from "../../../engine/protocol/services.ts";
 import { PdAccess } from "../../backup/pd-access.ts";
@@ -130,7 +134,13 @@ export async function probe(
   return `store ${id} at ${address}: ${cause}`;
 }
 
-function linesOf({ status, problems, warnings = [], survival, cluster }: Report): readonly string[] {
+function linesOf({
+  status,
+  problems,
+  warnings = [],
+  survival,
+  cluster,
+}: Report): readonly string[] {
   const notes = [...problems, ...warnings.map((warning) => `warning: ${warning}`)];
   const verdict = [status, ...notes.map((note) => `  ${note}`)];
   if (cluster === undefined) return verdict;

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ClientError } from "../../../client/core/errors.ts";
 import { printable } from "../../../runtime/printable.ts";
+import { parseJson } from "../../../runtime/text-file.ts";
 import type { Connection } from "../../common/connection.ts";
 import { CommandError, EXIT } from "../../common/failure.ts";
 import { HttpFailure, pdRequest } from "../../common/pd-http.ts";
@@ -138,10 +139,10 @@ export async function poll<T extends Progress>(
 
 /** `-` is standard input. */
 export async function readJsonFile(path: string): Promise<unknown> {
-  const text = new TextDecoder().decode(await readFileBytes(path, path));
+  const bytes = await readFileBytes(path, path);
   try {
-    return JSON.parse(text);
+    return parseJson(bytes);
   } catch (error) {
-    return usage(`${path} is not JSON: ${(error as Error).message}`);
+    return usage(`${path}: ${(error as Error).message}`);
   }
 }

@@ -2,7 +2,7 @@
 import { hex, type Key, keyFromBytes } from "../../../engine/base/bytes.ts";
 import { encodeMemcomparable } from "../../../engine/base/memcomparable.ts";
 import { isApiV2 } from "../../../engine/placement/catalog/stores.ts";
-import { type Fields, isObject } from "../../../server/pd-api/input.ts";
+import type { Fields } from "../../../server/pd-api/input.ts";
 import { parseTuple } from "../../common/tuple.ts";
 import { usage } from "../live/input.ts";
 import { type SessionFlags, withSession } from "../live/session.ts";
@@ -52,20 +52,4 @@ export function keyReaderFor(hasRawKeys: () => Promise<boolean>): KeyReader {
       }),
     };
   };
-}
-
-/** The groups of a file. Whatever is malformed is left to `parseBundle`. */
-export async function withEncodedKeys(content: unknown, read: KeyReader): Promise<unknown[]> {
-  const groups: unknown[] = [];
-  for (const group of [content].flat()) {
-    if (!isObject(group) || !Array.isArray(group["rules"])) {
-      groups.push(group);
-      continue;
-    }
-    const rules: unknown[] = [];
-    for (const rule of group["rules"] as unknown[])
-      rules.push(isObject(rule) ? await read(rule) : rule);
-    groups.push({ ...group, rules });
-  }
-  return groups;
 }

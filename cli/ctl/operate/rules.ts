@@ -2,14 +2,16 @@
 import { hex } from "../../../engine/base/bytes.ts";
 import { compareText, itemsAt } from "../../../engine/placement/policy/range-index.ts";
 import type { Bundle, Rule, RuleSet } from "../../../engine/placement/policy/rules.ts";
+import { printable } from "../../../runtime/printable.ts";
 import { HttpError } from "../../../runtime/http/server.ts";
-import { bundleJson, parseBundle } from "../../../server/pd-api/rule-json.ts";
+import { bundleJson } from "../../../server/pd-api/rule-json.ts";
 import { usage } from "../live/input.ts";
-import { print, table } from "../live/output.ts";
+import { note, print, table } from "../live/output.ts";
 import { withSession } from "../live/session.ts";
 import {
   change,
   countdown,
+  firstOf,
   notFound,
   onInterrupt,
   type OperateFlags,
@@ -21,7 +23,8 @@ import {
   submit,
 } from "./api.ts";
 import { approve, warnOfLabels } from "./redundancy.ts";
-import { keyReader, withEncodedKeys } from "./rule-keys.ts";
+import { groupsAfter, parseRuleFile, type RuleFile, ruleWarnings } from "./rule-file.ts";
+import { keyReader } from "./rule-keys.ts";
 import { stallCauses } from "./stalls.ts";
 import { allStores, fetchBundles, ruleSetOf } from "./survey.ts";
 
@@ -94,16 +97,14 @@ export async function showRules(group: string, flags: OperateFlags): Promise<voi
 }
 
 export async function setRules(file: string, flags: OperateFlags): Promise<void> {
-  const content = await withEncodedKeys(await readJsonFile(file), keyReader(flags));
-  let given: readonly Bundle[];
-  try {
-    given = content.map((one) => parseBundle(one, "group"));
-  } catch (error) {
-    if (!(error instanceof HttpError)) throw error;
-    return usage(`${file}: ${error.message}`);
-  }
-  if (given.length === 0 || given.some(({ id }) => id === "")) usage(`${file} needs a group_id`);
-  return replaceGroups(flags, "set", given.map(({ id }) => id).join(", "), () => given);
+  const given = await parseRuleFile(await readJsonFile(file), keyReader(flags)).catch(
+    (error: unknown) => {
+      if (!(error instanceof HttpError)) throw error;
+      return usage(`${file}: ${error.message}`);
+    },
+  );
+  const name = firstOf(groupsAfter([], given).map(({ id }) => id)).join(", ");
+  return replaceGroups(flags, "set", name, (bundles) => groupsAfter(bundles, given), given);
 }
 
 export const removeRules = (
@@ -125,6 +126,7 @@ async function replaceGroups(
   outcome: string,
   name: string,
   replacements: (bundles: readonly Bundle[]) => readonly Bundle[],
+  file?: RuleFile,
 ): Promise<void> {
   const left = countdown(flags);
   const approval = await withSession(flags, async (session) => {
@@ -133,6 +135,8 @@ async function replaceGroups(
     const [rules, stores] = [ruleSetOf([...before, ...changed]), await allStores(session)];
     const labels = changed.flatMap((bundle) => bundle.rules.flatMap((one) => one.locationLabels));
     warnOfLabels(flags, labels, stores);
+    for (const text of file ? ruleWarnings(file, ruleSetOf(before), rules, stores) : [])
+      note(flags, `warning: ${printable(text)}`);
     const approved = await approve(session, flags, `change the rules ${name}`, {
       type: "set_rules",
       rules,

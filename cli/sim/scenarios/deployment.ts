@@ -6,18 +6,26 @@ import { itemsAt } from "../../../engine/placement/policy/range-index.ts";
 import {
   type Bundle,
   bundleEdits,
+  DEFAULT_RULE,
   defaultRules,
   editRules,
   labelValue,
 } from "../../../engine/placement/policy/rules.ts";
 import { DEFAULT_SETTINGS, type Settings } from "../../../engine/placement/policy/settings.ts";
 import { changeProblem } from "../../../engine/placement/policy/validate.ts";
+import { withReplication } from "../../../engine/placement/schedule/cluster/view.ts";
 import { Store } from "../../../engine/protocol/gen/metapb.ts";
-import { parseBundle } from "../../../server/pd-api/rule-json.ts";
+import { parseJson } from "../../../runtime/text-file.ts";
 import type { Deployment, Step } from "../../../sim/cluster/deployment.ts";
 import type { DeploymentPlan, RuleSource } from "../../../sim/frontends/custom/read-deployment.ts";
-import { keyReaderFor, withEncodedKeys } from "../../ctl/operate/rule-keys.ts";
-import { parseJson, readBounded } from "./files.ts";
+import {
+  groupsAfter,
+  parseRuleFile,
+  type RuleFile,
+  ruleWarnings,
+} from "../../ctl/operate/rule-file.ts";
+import { keyReaderFor } from "../../ctl/operate/rule-keys.ts";
+import { readBounded } from "./files.ts";
 import { loadSettings } from "./settings.ts";
 
 /** The paths in the plan are relative to `directory`. */
@@ -29,12 +37,29 @@ export async function loadDeployment(plan: DeploymentPlan, directory: string): P
     "location-labels": placement.locationLabels,
     "max-replicas": placement.maxReplicas,
   };
-  const rules = plan.rules === undefined ? [] : await loadRules(plan.rules, directory, settings);
-  const steps: Step[] = [];
-  for (const step of plan.steps) {
-    if (step.type !== "set-rules") steps.push(step);
-    else steps.push({ ...step, rules: await loadRules(step.rules, directory, settings) });
-  }
+  const warned: string[] = [];
+  const labelled = plan.stores.map(({ labels }, i) => Store.make({ id: i + 1, labels }));
+  const initial = withReplication(DEFAULT_RULE, settings);
+  const groups: Bundle[] = [{ id: initial.group, index: 0, override: false, rules: [initial] }];
+  // Plain rules change the groups that the earlier files have left.
+  const load = async (source: RuleSource): Promise<readonly Bundle[]> => {
+    const file = await loadRules(source, directory, settings);
+    const changed = groupsAfter(groups, file);
+    const [before, after] = [groups, [...groups, ...changed]].map((some) =>
+      editRules(defaultRules(), some.flatMap(bundleEdits)),
+    );
+    if (typeof before === "object" && typeof after === "object")
+      warned.push(...ruleWarnings(file, before, after, labelled));
+    groups.push(...changed);
+    return changed;
+  };
+  const rules = plan.rules === undefined ? [] : await load(plan.rules);
+  const loaded = new Map<object, readonly Bundle[]>();
+  for (const step of plan.steps.toSorted((a, b) => a.atMs - b.atMs))
+    if (step.type === "set-rules") loaded.set(step, await load(step.rules));
+  const steps = plan.steps.map((step): Step =>
+    step.type === "set-rules" ? { ...step, rules: loaded.get(step)! } : step,
+  );
   const { stores, members, roundTripsMs, clientZone, regions, bounds } = plan;
   return {
     stores,
@@ -47,24 +72,21 @@ export async function loadDeployment(plan: DeploymentPlan, directory: string): P
     placement,
     rules,
     steps,
-    warnings: [...warnings, ...checkPlacement(plan, rules, settings)],
+    warnings: [...warnings, ...warned, ...checkPlacement(plan, rules, settings)],
   };
 }
 
-/** Reads rule groups as `rutile ctl rule set` does. */
+/** Reads rules as `rutile ctl rule set` does. */
 async function loadRules(
   { field, value }: RuleSource,
   directory: string,
   settings: Settings,
-): Promise<readonly Bundle[]> {
+): Promise<RuleFile> {
   try {
     const content =
       typeof value === "string" ? parseJson(readBounded(resolve(directory, value))) : value;
     const keys = keyReaderFor(() => Promise.resolve(settings["key-type"] === "raw"));
-    const groups = (await withEncodedKeys(content, keys)).map((one) => parseBundle(one, "group"));
-    if (groups.length === 0 || groups.some(({ id }) => id === ""))
-      throw new Error("each group of rules needs a group_id");
-    return groups;
+    return await parseRuleFile(content, keys);
   } catch (error) {
     const file = typeof value === "string" ? ` (${value})` : "";
     throw new Error(`${field}${file}: ${(error as Error).message}`, { cause: error });

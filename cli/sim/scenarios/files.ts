@@ -1,7 +1,6 @@
 /** Reads a scenario file, or a file of rules that it names. */
 import { readFileSync, statSync } from "node:fs";
 import { problemOf } from "../../../runtime/problem.ts";
-import { decodeText } from "../../../runtime/text-file.ts";
 
 const MAX_FILE_BYTES = 16 << 20;
 
@@ -13,19 +12,4 @@ export function readBounded(path: string): Uint8Array {
     throw new Error(problemOf(error), { cause: error });
   }
   throw new Error(`not a regular file of at most ${MAX_FILE_BYTES >> 20} MiB`);
-}
-
-export function parseJson(bytes: Uint8Array): unknown {
-  const text = decodeText(bytes);
-  try {
-    return JSON.parse(text);
-  } catch (error) {
-    const message = (error as Error).message.replace(/\s+/g, " ");
-    const position = /at position (\d+)/.exec(message)?.[1];
-    const line =
-      position === undefined
-        ? ""
-        : ` in line ${text.slice(0, Number(position)).split("\n").length}`;
-    throw new Error(`invalid JSON${line}: ${message}`, { cause: error });
-  }
 }

@@ -7,7 +7,8 @@ import { readDuration } from "../../../sim/frontends/custom/fields.ts";
 import type { Scenario } from "../../../sim/runs/scenario.ts";
 import { supportedOptions } from "../../../sim/runs/supported-options.ts";
 import { isScenarioFile, type Overrides, parseReference } from "./reference.ts";
-import { parseJson, readBounded } from "./files.ts";
+import { parseJson } from "../../../runtime/text-file.ts";
+import { readBounded } from "./files.ts";
 import { withDeployment } from "../../../sim/runs/deployment/scenario.ts";
 
 /** The result's name is `reference`. An error's message starts with the source. */

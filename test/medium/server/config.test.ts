@@ -178,8 +178,11 @@ test("an unknown key is refused by its name and line", () => {
     refusal(`[server]\nmemory-usage-limit = "1GiB"\n`),
     "tikv.toml:2: unknown configuration key server.memory-usage-limit (move memory-usage-limit above the first [table])",
   );
-  assert.is(refusal(`[nothing]\nx = 1\n`), "tikv.toml:1: unknown configuration key nothing");
-  assert.is(refusal(`a = 1\n`), "tikv.toml:1: unknown configuration key a");
+  assert.is(
+    refusal(`[nothing]\nx = 1\n`),
+    "tikv.toml:1: unknown configuration key nothing (correct or remove it)",
+  );
+  assert.is(refusal(`a = 1\n`), "tikv.toml:1: unknown configuration key a (correct or remove it)");
 });
 
 test("a value of another kind is refused by its key and line", () => {

@@ -91,7 +91,8 @@ test("stores that have not reported are not up, and their data has no size yet",
   await shows("#stores", "Unknown");
   for (const region of model.regions) region.size = 1 / 512;
   model.run(60_000);
-  await shows("#status p", "All data is served. It would survive the loss of any one node.");
+  await shows("#status p", "All data is served.");
+  await shows("#survival", "survives the loss of any node: yes");
   await shows(".totals", /Stores up3of 3.*Data600 KiB/);
   await shows("#balance", "600 KiB");
 });
@@ -111,10 +112,11 @@ test("the banner says first whether the data is served, and what one more loss w
   model.run(4500);
   await shows(
     "#status",
-    "DegradedAll data is served. The loss of store 1 or 2 would stop 300 of 300 regions.store 3",
+    "DegradedAll data is served.store 3",
   );
   members[2] = { ...members[2]!, reachable: false, problem: "is unreachable" };
-  await shows("#status p", "The loss of placement member pd1 or pd2 would stop all transactions.");
+  await shows("#survival", "any node: no (store 1 holds 1 of 3 voters of 300 regions, and 1 more has");
+  await shows("#survival", "member pd1 holds 1 of 3 voters of the placement driver, and 1 more");
   model.stores[1]!.alive = false;
   model.run(4500);
   await shows("#status", "UnavailableNo data is served.");

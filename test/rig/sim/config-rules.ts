@@ -203,7 +203,7 @@ const PLACEMENT: Rules<PlacementConfig> = {
     "location-labels": "fixed",
     "isolation-level": "fixed",
     "strictly-match-label": "fixed",
-  "enable-placement-rules": "fixed",
+    "enable-placement-rules": "fixed",
     "key-type": "fixed",
     "max-store-down-time": "time",
     "max-snapshot-count": "size",

@@ -306,10 +306,7 @@ test("data does not count as served if its stores reach PD, but elect no leader"
     return [...service, survivalText({ levels: survival!.levels.slice(0, 1) })].join(" ");
   };
   // Store 4 has only a leftover of that region.
-  assert.is(
-    await afterReportOf(4),
-    "All data is served. survives the loss of any node: yes",
-  );
+  assert.is(await afterReportOf(4), "All data is served. survives the loss of any node: yes");
   assert.is(
     await afterReportOf(2),
     "All data is served. survives the loss of any node: no (store 1 holds 1 of 3 voters of 2 regions, and 1 more has failed)",

@@ -38,7 +38,10 @@ export function checkRedundancy(change: Change, layout: Layout, evidence: Eviden
   }
   if (change.type === "move_replicas")
     return { objections, warnings: [], losses: moveLosses(change, layout, evidence) };
-  const losses = change.type === "remove_member" ? memberLosses(change, layout, evidence) : survivalLosses(change, layout, evidence);
+  const losses =
+    change.type === "remove_member"
+      ? memberLosses(change, layout, evidence)
+      : survivalLosses(change, layout, evidence);
   if (change.type !== "remove_stores") return { objections, warnings: [], losses };
   const running = change.stores.filter((id) => evidence.stores.get(id)?.isServing !== false);
   if (change.isLost && running.length > 0) {

@@ -61,7 +61,10 @@ export function survivalLosses(change: Change, layout: Layout, evidence: Evidenc
       if (forecastBefore(before, voters) === undefined || (isYes && mustMove)) lost.set(one, worst);
     }
     if (lost.size === 0) return [];
-    const { levels } = survivalOf({ stores: labelled, rules: locating, members: [] }, lost.values());
+    const { levels } = survivalOf(
+      { stores: labelled, rules: locating, members: [] },
+      lost.values(),
+    );
     const [cause] = levels.find((one) => one.level === level.name)!.causes;
     return [`the loss of one ${level.name} could then stop the cluster (${cause})`];
   });
@@ -109,7 +112,9 @@ function forecaster(
     .slice(0, level.name === NODE ? 1 : TRIED_DOMAINS)
     .map(([store]) => level.places.get(store!.id)!);
   const mayBeIn = (domain: Place, { id }: Store): boolean =>
-    level.places.get(id)!.every((value, i) => [value, domain[i]].includes("") || value === domain[i]);
+    level.places
+      .get(id)!
+      .every((value, i) => [value, domain[i]].includes("") || value === domain[i]);
   const found = new Map<string, VotingRegion | undefined>();
   return (rules, voters) =>
     found.getOrInsertComputed(`${voters} ${demandOf(rules)}`, () =>

@@ -9,6 +9,11 @@ tests:
       - { series: 'pd_store_unavailable{store="1",address="a"}', values: 0x30 1x30 }
       - { series: 'pd_member_unavailable{member="pd1"}', values: 0x30 1x30 }
       - { series: 'pd_regions_status{type="miss-peer-region-count"}', values: 0x30 1x30 }
+      - { series: 'pd_survives_loss{level="zone"}', values: 1x30 0x30 }
+      - { series: 'pd_failure_domains{level="zone"}', values: 3x60 }
+      - { series: 'pd_survives_loss{level="region"}', values: 0x60 }
+      - { series: 'pd_failure_domains{level="region"}', values: 1x60 }
+      - { series: pd_stores_without_label, values: 0x30 1x30 }
       - { series: tikv_engine_disk_hung, values: 0x30 1x30 }
       - { series: tikv_store_disk_trouble, values: 0x30 1x30 }
       - { series: 'tikv_store_size_bytes{type="capacity"}', values: 100x60 }
@@ -27,7 +32,7 @@ tests:
       - { expr: ALERTS, eval_time: 30m, exp_samples: [] }
       - expr: count(count by (alertname) (ALERTS{alertstate="firing"}))
         eval_time: 60m
-        exp_samples: [{ labels: "{}", value: 15 }]
+        exp_samples: [{ labels: "{}", value: 17 }]
   - interval: 1m
     input_series:
       # The timestamp of one hour after the epoch.
