@@ -3,12 +3,12 @@
  * peer URLs. Each serves its client URLs and the problems that it has observed on its peer port,
  * and polls the others for theirs.
  */
+import type { StoreLabel as Label } from "../../engine/protocol/gen/metapb.ts";
 import { fetchText } from "../../runtime/http/client.ts";
 import { json } from "../../runtime/http/server.ts";
 import type { Page } from "../../runtime/http/server.ts";
 import { clientTls } from "../../runtime/network/tls.ts";
 import type { NodeTls } from "../../runtime/network/tls.ts";
-import { type Label, READERS } from "../config/kinds.ts";
 import type { MemberProblems } from "./member-problems.ts";
 
 /** The route of `MemberDirectory.page`, on the peer port. */
@@ -143,9 +143,9 @@ async function fetchReport(
       const problems = Object.entries(page["problems"] ?? {}).map(
         ([member, text]) => [member, String(text).slice(0, MAX_PROBLEM_LENGTH)] as const,
       );
-      const labels = READERS.labels(page["labels"]);
+      const labels = Object.entries(page["labels"] ?? {});
       return {
-        labels: labels.ok ? labels.value : [],
+        labels: labels.map(([key, value]) => ({ key, value: String(value) })),
         clientUrls: clientUrls.filter((item) => typeof item === "string"),
         problems: new Map(problems),
       };

@@ -110,12 +110,12 @@ test("a refresh keeps the selection of text", async () => {
 test("the banner says first whether the data is served, and what one more loss would do", async () => {
   model.stores[2]!.alive = false;
   model.run(4500);
-  await shows(
-    "#status",
-    "DegradedAll data is served.store 3",
-  );
+  await shows("#status", "DegradedAll data is served.store 3");
   members[2] = { ...members[2]!, reachable: false, problem: "is unreachable" };
-  await shows("#survival", "any node: no (store 1 holds 1 of 3 voters of 300 regions, and 1 more has");
+  await shows(
+    "#survival",
+    "any node: no (store 1 holds 1 of 3 voters of 300 regions, and 1 more has",
+  );
   await shows("#survival", "member pd1 holds 1 of 3 voters of the placement driver, and 1 more");
   model.stores[1]!.alive = false;
   model.run(4500);

@@ -49,7 +49,7 @@ const anyRegion = fc.uniqueArray(
   { selector: ({ storeId }) => storeId, minLength: 3, maxLength: 6 },
 );
 
-test("a level survives exactly if no loss takes a quorum, wherever unlabelled stores are", () => {
+test("a level survives exactly if no loss takes a quorum, wherever unlabelled stores are", async () => {
   const answers = new Set<string>();
   const property = fc.property(
     fc.array(anyNode, { minLength: 7, maxLength: 9 }),
@@ -123,7 +123,7 @@ test("a level survives exactly if no loss takes a quorum, wherever unlabelled st
       }
     },
   );
-  fc.assert(property, { numRuns: 1500 });
+  await fc.assert(property, { numRuns: 1500 });
   is(answers.size, 6);
 });
 
@@ -173,7 +173,7 @@ const removal = (...stores: readonly number[]): Change => ({
   isLost: false,
 });
 
-test("a removal needs consent exactly if no placement on the other stores survives a zone", () => {
+test("a removal needs consent exactly if no placement on the other stores survives a zone", async () => {
   const property = fc.property(
     fc.stringMatching(/^[a-d]{0,5}$/),
     fc.constantFrom(3, 5),
@@ -191,7 +191,7 @@ test("a removal needs consent exactly if no placement on the other stores surviv
       is(text !== "", room < count, text);
     },
   );
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
 test("rules and labels need consent if they give up a zone, but not if it was lost before", () => {

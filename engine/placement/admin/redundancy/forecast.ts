@@ -88,7 +88,8 @@ function subrangesOf(
   return regions.flatMap((one) => {
     const { startKey, endKey } = one.region;
     const starts = [startKey];
-    for (; next < borders.length && (endKey === EMPTY_KEY || borders[next]! < endKey); next++)
+    const isBeforeEnd = (key: Key): boolean => endKey === EMPTY_KEY || key < endKey;
+    for (; next < borders.length && isBeforeEnd(borders[next]!); next++)
       if (borders[next]! > startKey) starts.push(borders[next]!);
     return starts.map((start) => [start, one] as const);
   });

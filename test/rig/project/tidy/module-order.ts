@@ -176,6 +176,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "discovery.ts",
       "clock.ts",
       "waiting-lookups.ts",
+      "leader-priority.ts",
       "leader.ts",
       "replica.ts",
       "snapshot/",
@@ -209,6 +210,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "jobs/",
       "state.ts",
       "coordinator.ts",
+      "leader-ranks.ts",
       "dispatch.ts",
     ],
     siblings: [
