@@ -8,15 +8,13 @@ import type { Rotation } from "./log-file.ts";
 import { LogQueue } from "./log-queue.ts";
 import { writeStandardError } from "./nonblocking.ts";
 import { printableJson } from "./printable.ts";
+import { type Fields, redacted, type Redaction } from "./redaction.ts";
 
 export type LogFormat = "text" | "json";
 
-/** How fields that may hold user data are logged: unchanged, as `?`, or within `‹›`. */
-export type Redaction = "off" | "on" | "marker";
-
 export type Level = "debug" | "info" | "warn" | "error";
 
-export type Fields = Readonly<Record<string, string | number | boolean | bigint | undefined>>;
+export type { Fields, Redaction };
 
 export interface Logger {
   /** `message` is a constant sentence; what varies goes into `fields`. */
@@ -32,9 +30,6 @@ export interface NodeLogger extends Logger {
 }
 
 const NO_ROTATION: Rotation = { maxBytes: Infinity, maxDays: 0, maxBackups: 0 };
-
-/** A key or a value may be logged only in a field with one of these names. */
-const USER_DATA_FIELDS: readonly string[] = ["key", "request", "detail", "because", "error"];
 
 const RANK: Readonly<Record<Level, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
 
@@ -53,7 +48,7 @@ export function openLog(
   path: string | undefined,
   format: LogFormat = "text",
   rotation: Rotation = NO_ROTATION,
-  redaction: Redaction = "off",
+  redaction: Redaction = "digest",
 ): NodeLogger {
   const file = path === undefined ? undefined : new LogFile(path, rotation);
   let least = level;
@@ -75,7 +70,7 @@ export function openLog(
     log(at, message, fields) {
       if (RANK[at] < RANK[least]) return;
       attempt("cannot rotate the log file", () => file?.rotateIfFull());
-      write(at, message, redaction === "off" ? fields : redacted(fields ?? {}, redaction));
+      write(at, message, redacted(fields ?? {}, redaction));
     },
     setLevel: (next) => void (least = next),
     reopen: () => attempt("cannot reopen the log file", () => file?.reopen()),
@@ -84,16 +79,6 @@ export function openLog(
       file?.close();
     },
   };
-}
-
-function redacted(fields: Fields, redaction: Redaction): Fields {
-  const copy = { ...fields };
-  for (const name of USER_DATA_FIELDS) {
-    const value = copy[name];
-    if (value === undefined) continue;
-    copy[name] = redaction === "on" ? "?" : `‹${String(value).replaceAll(/[‹›]/g, "$&$&")}›`;
-  }
-  return copy;
 }
 
 function formatJson(time: Date, level: Level, message: string, fields?: Fields): string {

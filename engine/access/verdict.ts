@@ -23,6 +23,8 @@ export interface Denial {
   readonly right: string;
   /** A key or a range as text; empty if the right does not depend on keys. */
   readonly keys: string;
+  /** The collection, index or table of the first key, for a log that does not show keys. */
+  readonly place?: string | undefined;
   /** The likely cause. */
   readonly hint?: string;
   /** The client does without this call, so the audit log omits it. */

@@ -48,6 +48,21 @@ export function likelyTupleText(key: Key): string | undefined {
 export const readableKey = (key: Key): string | undefined =>
   likelyTupleText(key) ?? tableKeyText(key);
 
+/**
+ * The collection, index or table of a key, without the values in it: `["users"] index ["byToken"]`
+ * or `t_118_i_3`. Undefined for a key that names none.
+ */
+export function placeOfKey(key: Key): string | undefined {
+  const nameAt = (at: number): string | undefined =>
+    key.charCodeAt(at) === STRING ? elementAt(key, at)?.[0] : undefined;
+  const name = nameAt(0);
+  if (name === undefined) return tableKeyText(key)?.match(/^t_\d+(_r|_i_-?\d+)?/)?.[0];
+  // The byte of an index can also occur within an element.
+  const end = tuplePrefixes(key, key.length).at(-1)!.length;
+  const index = key[end] === "\xfe" ? nameAt(end + 1) : undefined;
+  return index === undefined ? `[${name}]` : `[${name}] index [${index}]`;
+}
+
 /** The prefixes of `key` that are tuples, from one element up to at most `maxElements`. */
 export function tuplePrefixes(key: Key, maxElements: number): Key[] {
   const prefixes: Key[] = [];

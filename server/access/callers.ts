@@ -48,8 +48,9 @@ export class Callers {
   /** Logs the refusal. False in audit mode, where the call goes on. */
   refuses(refusal: Refusal, call: string, client: Client | undefined): boolean {
     if (refusal.type === "denied" && refusal.isExpected !== true) {
-      const { user, right, keys } = refusal;
-      const event = { user, call, remote: client?.remote, lacks: right, key: keys || undefined };
+      const { user, right, keys, place } = refusal;
+      const remote = client?.remote;
+      const event = { user, call, remote, lacks: right, in: place, key: keys || undefined };
       this.audit.writeLimited("warn", this.enforces ? "refused" : "would be refused", event);
     }
     return this.enforces;

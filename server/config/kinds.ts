@@ -93,7 +93,9 @@ export const READERS: { readonly [K in Kind]: (value: unknown) => Read<Kinds[K]>
     const name = typeof value === "string" ? value.toLowerCase() : value;
     if (name === true || name === "on") return good("on");
     if (name === false || name === "off") return good("off");
-    return name === "marker" ? good(name) : bad('true, false or "marker"');
+    return name === "digest" || name === "marker"
+      ? good(name)
+      : bad('true, false, "digest" or "marker"');
   },
   count(value) {
     const number = typeof value === "string" && /^\d+$/.test(value) ? Number(value) : value;

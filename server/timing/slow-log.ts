@@ -1,6 +1,8 @@
 /** Logs the requests that take longer than `slow-log-threshold`, with where their time went. */
 import { escaped, type Key, keyFromBytes } from "../../engine/base/bytes.ts";
-import { readableKey } from "../../engine/base/tuple-text.ts";
+import { PREFIX_BYTES } from "../../engine/base/keyspace.ts";
+import { placeOfKey, readableKey } from "../../engine/base/tuple-text.ts";
+import { APIVersion } from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Fields, Logger } from "../../runtime/log.ts";
 import { STAGES, type Trace } from "./trace.ts";
 
@@ -74,7 +76,7 @@ export class SlowLog {
 const stageFields = (ms: readonly number[]): Fields =>
   Object.fromEntries(STAGES.map((name, i) => [`${name}_ms`, Math.round(ms[i]!) || undefined]));
 
-/** `key` is the only field with the user's data, and the logger redacts a field of that name. */
+/** Only `in` and `key` have the user's data, and the logger redacts fields of those names. */
 function subjectFields({ request, region, lock }: Trace): Fields {
   const subject = request as Subject;
   const key = lock?.key ?? firstKeyOf(subject);
@@ -83,7 +85,7 @@ function subjectFields({ request, region, lock }: Trace): Fields {
     start_ts:
       (subject.startVersion ?? subject.startTs ?? subject.lockTs ?? subject.version) || undefined,
     holder_ts: lock?.lockVersion,
-    key: key === undefined ? undefined : keyText(key),
+    ...(key !== undefined && keyFields(key, request.context?.apiVersion === APIVersion.V2)),
     keys: (subject.keys ?? subject.mutations ?? subject.pairs)?.length,
     source: request.context?.requestSource.slice(0, MAX_SOURCE_LENGTH) || undefined,
   };
@@ -102,8 +104,12 @@ function firstKeyOf(subject: Subject): Key | Uint8Array | undefined {
   );
 }
 
-function keyText(given: Key | Uint8Array): string {
+function keyFields(given: Key | Uint8Array, hasKeyspace: boolean): Fields {
   const head = given.slice(0, MAX_KEY_BYTES);
   const key = typeof head === "string" ? (head as Key) : keyFromBytes(head);
-  return given.length > MAX_KEY_BYTES ? `${escaped(key)}…` : (readableKey(key) ?? escaped(key));
+  const isInKeyspace = hasKeyspace && /^[rx]/.test(key);
+  return {
+    in: placeOfKey(isInKeyspace ? (key.slice(PREFIX_BYTES) as Key) : key),
+    key: given.length > MAX_KEY_BYTES ? `${escaped(key)}…` : (readableKey(key) ?? escaped(key)),
+  };
 }

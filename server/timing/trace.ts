@@ -45,6 +45,7 @@ export interface TracedRequest {
     readonly regionId: number;
     readonly requestSource: string;
     readonly recordTimeStat: boolean;
+    readonly apiVersion?: number;
   };
 }
 

@@ -39,7 +39,13 @@ test("the log and ctl name the holder and the waiter of a lock, and the log a sl
     const member = await nodes.member("pd");
     const stores: Node[] = [];
     for (const name of ["a", "b", "c"])
-      stores.push(await nodes.store(name, [member], 'slow-log-threshold = "200ms"\n'));
+      stores.push(
+        await nodes.store(
+          name,
+          [member],
+          'slow-log-threshold = "200ms"\nsecurity.redact-info-log = false\n',
+        ),
+      );
     await Promise.all(nodes.all.map((node) => node.start()));
     await eventually("the region has three voters", async () => {
       const [region] = (await member.api<{ regions?: RegionJson[] }>("regions")).regions ?? [];

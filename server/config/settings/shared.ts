@@ -51,8 +51,8 @@ export const SLOW_LOG_SETTINGS = {
 export const REDACTION_SETTINGS = {
   "security.redact-info-log": {
     kind: "redaction",
-    default: false,
-    meaning: '`true` or `"marker"` [hides keys](#permissions) in logs',
+    default: "digest",
+    meaning: "how logs [show keys](#permissions); `false` shows them whole",
   },
 } as const;
 

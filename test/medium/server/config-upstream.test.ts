@@ -64,7 +64,7 @@ dfs = { prefix = "a" }`;
   assert.match(detail, /^f:1: unknown.*\nf:2: .*mean raftdb.max-open-files.*\nf:3: server.labels/);
   assert.match(
     detail,
-    /\nf:4: .*must be true, false or "marker".*\nf:5: .*on the local disk only$/,
+    /\nf:4: .*must be true, false, "digest" or "marker".*\nf:5: .*on the local disk only$/,
   );
 });
 

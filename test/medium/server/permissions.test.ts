@@ -69,7 +69,7 @@ test("redact-info-log hides or marks the fields that hold users' data", () => {
     "[region=7] [key=a›b]",
     "[region=7] [key=?]",
     "[region=7] [key=‹a››b›]",
-    'true, false or "marker"',
+    'true, false, "digest" or "marker"',
   ]);
   const path = join(directory, "errors.log");
   const log = openLog("info", path, "text", undefined, "on");

@@ -33,6 +33,7 @@ const MODULE_ORDERS: readonly ModuleOrder[] = [
       "time-zones.ts",
       "timers.ts",
       "periodic.ts",
+      "redaction.ts",
       "log-queue.ts",
       "nonblocking.ts",
       "file-modes.ts",
