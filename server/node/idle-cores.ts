@@ -1,7 +1,12 @@
 /** Measures how many of the cores that this process may use are idle. Only Linux tells. */
-import { readFileSync } from "node:fs";
 import type { Cores } from "../../engine/store/index.ts";
-import { usableCores } from "../../runtime/cgroup.ts";
+import {
+  cgroupCpuQuota,
+  coreQuota,
+  type CpuQuota,
+  type ReadText,
+  readText,
+} from "../../runtime/cgroup.ts";
 import { readSchedstat } from "./processor-load.ts";
 
 /** Long enough to even out compactions, and shorter than the interval of store heartbeats. */
@@ -18,36 +23,42 @@ const SCARCE_SHARE = 0.25;
  */
 const SCARCE_WAIT = 0.25;
 
-/** Totals in milliseconds: of the whole machine's idle cores, and of this process's work. */
+/** Totals in milliseconds. */
 export interface CoreTimes {
   readonly now: number;
+  /** Of the cores on which this process may run. */
   readonly idle: number;
+  /** The work of this process, and of those that share its quota. */
   readonly own: number;
   /** Of the store's thread. */
   readonly running: number;
   readonly queued: number;
 }
 
-function readCoreTimes(): CoreTimes {
+function readCoreTimes(quota: CpuQuota | undefined): CoreTimes {
   const { user, system } = process.cpuUsage();
   const [running = 0, queued = 0] = readSchedstat();
   return {
     now: performance.now(),
     idle: readIdleMs(),
-    own: (user + system) / 1000,
+    own: quota?.usedMs() || (user + system) / 1000,
     running,
     queued,
   };
 }
 
 /** A core that waits for a disk is idle too. */
-function readIdleMs(): number {
-  try {
-    const [, , , , idle, waiting] = readFileSync("/proc/stat", "latin1").split(/\s+/, 6);
-    return (Number(idle) + Number(waiting)) * TICK_MS;
-  } catch {
-    return NaN;
+export function readIdleMs(read: ReadText = readText): number {
+  const list = /^Cpus_allowed_list:\s*(\S+)/m.exec(read("/proc/self/status") ?? "")?.[1];
+  if (list === undefined) return NaN;
+  const allowed = list.split(",").map((range) => range.split("-").map(Number));
+  let ticks = 0;
+  for (const [line, core] of (read("/proc/stat") ?? "").matchAll(/^cpu(\d+) .*/gm)) {
+    const [, , , , idle, waiting] = line.split(/\s+/, 6);
+    if (allowed.some(([first = 0, last = first]) => Number(core) >= first && Number(core) <= last))
+      ticks += Number(idle) + Number(waiting);
   }
+  return ticks * TICK_MS;
 }
 
 export class IdleCores {
@@ -59,8 +70,8 @@ export class IdleCores {
 
   constructor(
     mayAddStores: boolean,
-    usable: number = usableCores(),
-    read: () => CoreTimes = readCoreTimes,
+    usable: number = coreQuota(),
+    read: () => CoreTimes = readCoreTimes.bind(undefined, cgroupCpuQuota()),
   ) {
     this.#mayAddStores = mayAddStores;
     this.#usable = usable;

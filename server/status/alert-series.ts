@@ -1,5 +1,5 @@
 /** The metrics that a store has only because TiKV's alert rules use them. */
-import { availableParallelism } from "node:os";
+import { coreQuota } from "../../runtime/cgroup.ts";
 import { isLeader } from "../../engine/raft/query.ts";
 import * as idMap from "../../engine/base/id-map.ts";
 import { regionId } from "../../engine/region/replica.ts";
@@ -28,7 +28,7 @@ export function addQuotas(metrics: Families, cores: string, memory: string): voi
     name: cores,
     help: "Processor cores that the process may use",
     type: "gauge",
-    read: () => [{ value: availableParallelism() }],
+    read: () => [{ value: coreQuota() }],
   });
   metrics.add({
     name: memory,
@@ -104,8 +104,11 @@ function addRegionHistograms(metrics: Families, state: () => StoreState): void {
     name: "tikv_raftstore_log_lag",
     help: "Log entries that the slowest follower of a region lacks; each scrape observes all leaders",
     read() {
-      for (const { raft } of leadersOf(state()))
-        lag.observe(Math.max(0, ...raft.peers.map(({ matched }) => raft.log.last - matched)));
+      for (const { raft } of leadersOf(state())) {
+        // A leader knows nothing of a follower that has not answered it yet.
+        const known = raft.peers.filter(({ matched }) => matched > 0);
+        lag.observe(Math.max(0, ...known.map(({ matched }) => raft.log.last - matched)));
+      }
       return [{ distribution: lag }];
     },
   });

@@ -15,7 +15,13 @@ import {
 } from "../../protocol/gen/kvrpcpb.ts";
 import type { KvView } from "../../storage/view.ts";
 import { type Answer, answer } from "../answer.ts";
-import { encodeKey, keyOfVersion, timestampOfVersion, afterVersions } from "../keys.ts";
+import {
+  encodeKey,
+  isRecordKey,
+  keyOfVersion,
+  timestampOfVersion,
+  afterVersions,
+} from "../keys.ts";
 import { done } from "../outcome.ts";
 import type { MvccReader } from "../read/reader.ts";
 import type { Version } from "../read/versions.ts";
@@ -57,6 +63,7 @@ export function keyWrittenBy(
 ): Key | undefined {
   const cursor = reader.view.cursor("write", { lower: start, upper: end });
   for (cursor.seek(start); cursor.valid; cursor.next()) {
+    if (!isRecordKey("write", cursor.key)) continue;
     const write = reader.writeOf(cursor.key, cursor.value);
     if (write === undefined) return undefined;
     if (write.startTs === startTs) return keyOfVersion(cursor.key);

@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import * as assert from "uvu/assert";
-import { cgroupMemoryBytes } from "../../../runtime/cgroup.ts";
+import { cgroupCpuQuota, cgroupMemoryBytes } from "../../../runtime/cgroup.ts";
 import { suite } from "../../harness.ts";
 
-const test = suite("the memory limit of a control group");
+const test = suite("the limits of a control group");
 
 function limitWith(group: string, mount: string, files: Record<string, unknown>) {
   const all = { "/proc/self/cgroup": group, "/proc/self/mountinfo": mount, ...files };
@@ -38,6 +38,31 @@ test("version 1 ignores the soft limit, and counts ancestors outside the mount",
   const stat = "cache 7\nhierarchical_memory_limit 2048\nhierarchical_memsw_limit 9";
   assert.is(limitWith(group, mount, { ...files, "/m/memory.stat": stat }), 2048);
   assert.is(limitWith("4:memory:/docker/2", mount, files), undefined);
+});
+
+test("a quota of processors is a fraction, and counts the work of all who share it", () => {
+  const quotaWith = (files: Record<string, string>) => {
+    const quota = cgroupCpuQuota((path) => files[path]);
+    return quota && [quota.cores, quota.usedMs()];
+  };
+  const v2 = {
+    "/proc/self/cgroup": "0::/pod/store\n",
+    "/proc/self/mountinfo": "1 0 0:1 / /c rw - cgroup2 cgroup2 rw\n",
+    "/c/pod/store/cpu.max": "max 100000\n",
+    "/c/pod/store/cpu.stat": "usage_usec 1000\n",
+  };
+  assert.is(quotaWith(v2), undefined);
+  const pod = { "/c/pod/cpu.max": "50000 100000\n", "/c/pod/cpu.stat": "usage_usec 7000\n" };
+  assert.equal(quotaWith({ ...v2, ...pod }), [0.5, 7]);
+  const v1 = {
+    "/proc/self/cgroup": "3:cpuset:/\n2:cpu,cpuacct:/docker/1\n",
+    "/proc/self/mountinfo": "1 0 0:1 /docker/1 /c rw - cgroup cgroup rw,cpu,cpuacct\n",
+    "/c/cpu.cfs_quota_us": "250000\n",
+    "/c/cpu.cfs_period_us": "100000\n",
+    "/c/cpuacct.usage": "9000000\n",
+  };
+  assert.equal(quotaWith(v1), [2.5, 9]);
+  assert.is(quotaWith({ ...v1, "/c/cpu.cfs_quota_us": "-1\n" }), undefined);
 });
 
 test.run();

@@ -1,6 +1,6 @@
 import * as assert from "uvu/assert";
 import { DEFAULT_LOAD } from "../../../engine/store/defaults.ts";
-import { IdleCores } from "../../../server/node/idle-cores.ts";
+import { IdleCores, readIdleMs } from "../../../server/node/idle-cores.ts";
 import { busyTime } from "../../../server/node/processor-load.ts";
 import { suite } from "../../harness.ts";
 
@@ -34,6 +34,19 @@ test("idle cores count only as far as the process may use them", () => {
   assert.is(stateOf(1, 60, 1), "scarce", "a container on an idle machine");
   assert.is(stateOf(1, 0.45, 0.55), undefined, "a follower on a machine of its own");
   assert.is(stateOf(8, NaN, 1), undefined, "only Linux tells");
+});
+
+test("only the cores of the process's cpuset count as idle", () => {
+  const cores = [0, 1, 2, 3, 4].map((core) => `cpu${core} 9 9 9 ${10 ** core} 0 9\n`);
+  const files: Record<string, string> = {
+    "/proc/self/status": "Cpus_allowed:\t16\nCpus_allowed_list:\t1-2,4\n",
+    "/proc/stat": `cpu  9 9 9 11111 0 9\n${cores.join("")}`,
+  };
+  assert.is(
+    readIdleMs((path) => files[path]),
+    101_100,
+  );
+  assert.ok(Number.isNaN(readIdleMs(() => undefined)));
 });
 
 test.run();

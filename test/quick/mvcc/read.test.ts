@@ -4,6 +4,7 @@ import * as assert from "uvu/assert";
 import { EMPTY_KEY, type Key } from "../../../engine/base/bytes.ts";
 import { MAX_TIMESTAMP, Timestamp } from "../../../engine/base/timestamp.ts";
 import { answerRead } from "../../../engine/mvcc/calls.ts";
+import { mvccByStartTs } from "../../../engine/mvcc/command/inspect.ts";
 import { GcFilter, type GcFields, collectGarbage } from "../../../engine/mvcc/gc.ts";
 import { encodeKey, versionKey } from "../../../engine/mvcc/keys.ts";
 import { NO_CHANGE, UNKNOWN_CHANGE } from "../../../engine/mvcc/record/last-change.ts";
@@ -14,7 +15,11 @@ import {
   rollbackWrite,
 } from "../../../engine/mvcc/record/write.ts";
 import { NEAR_STEPS } from "../../../engine/mvcc/read/versions.ts";
-import { Context, IsolationLevel } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import {
+  Context,
+  IsolationLevel,
+  MvccGetByStartTsRequest,
+} from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { GetRequest, ScanRequest, ScanResponse } from "../../../engine/protocol/gen/kvrpcpb.ts";
 import { suite } from "../../harness.ts";
 import { Store } from "../../rig/mvcc/store.ts";
@@ -327,6 +332,15 @@ test("a key of arbitrary bytes can be written and read", async () => {
     }),
     { numRuns: 100 },
   );
+});
+
+test("the search for a transaction's key passes a raw key among the write records", () => {
+  const store = new Store();
+  store.apply([{ type: "put", cf: "write", key: "a" as Key, value: Uint8Array.of(1) }]);
+  store.say("put b v @5..10");
+  const request = MvccGetByStartTsRequest.make({ startTs: 5n });
+  const { response } = mvccByStartTs(store.view(), request, store.bounds);
+  assert.equal([response.error, response.key], ["", "b"]);
 });
 
 test.run();
