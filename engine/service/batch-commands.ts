@@ -16,7 +16,7 @@ import * as status from "../protocol/status.ts";
 import { STORE_METHODS } from "../protocol/store-methods.ts";
 import type { AdmittedWaiter } from "./admission/entry.ts";
 import type { AdmissionQueue } from "./admission/queue.ts";
-import type { Timers } from "./ports.ts";
+import type { Hold, Timers } from "./ports.ts";
 import { type Handler, type RpcCall, STOPPING } from "./rpc.ts";
 
 export interface BatchPorts<Call> {
@@ -113,6 +113,7 @@ class Batch {
 class CommandWaiter implements AdmittedWaiter {
   ticket: Ticket | undefined = undefined;
   hidesCancellation = false;
+  readonly hold: Hold | undefined;
   readonly #batch: Batch;
   readonly #requestId: number;
   readonly #method: TikvCall["method"];
@@ -120,6 +121,7 @@ class CommandWaiter implements AdmittedWaiter {
   #isClosed = false;
 
   constructor(batch: Batch, requestId: number, method: TikvCall["method"], arrivedAt: number) {
+    this.hold = batch.call.hold;
     this.#batch = batch;
     this.#requestId = requestId;
     this.#method = method;

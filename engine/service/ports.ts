@@ -4,10 +4,18 @@
  */
 import type { Ticket } from "../base/ids.ts";
 
+/** The memory of a large message. It counts as used while any `keep` lacks its `release`. */
+export interface Hold {
+  keep(): void;
+  release(): void;
+}
+
 /** Receives the outcome of one request: exactly one of its methods is called, once. */
 export interface Waiter {
   /** The call that carried the request, so that all of its requests can be cancelled. */
   readonly call?: object;
+  /** The message into which the request points. Whoever keeps the request keeps this too. */
+  readonly hold?: Hold | undefined;
   cancelled?(): void;
   answered(response: unknown): void;
   refused(code: number, message: string): void;

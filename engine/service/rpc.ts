@@ -1,6 +1,7 @@
 /** gRPC calls as the request path sees them. The runtime has HTTP/2 behind these types. */
 import type { Traits } from "../protocol/clients.ts";
 import type { Status } from "../protocol/status.ts";
+import type { Hold } from "./ports.ts";
 
 /** The status message of a stream that the server ends. */
 export const STOPPING = "the server is stopping";
@@ -21,6 +22,8 @@ export interface RpcCall {
   readonly startedAt: number;
   /** The encoded size of the latest request message. */
   readonly lastMessageBytes: number;
+  /** The memory of that message, if it is large. */
+  readonly hold?: Hold | undefined;
   readonly ended: boolean;
   /** Belongs to the handler that serves the call. */
   context: unknown;

@@ -30,6 +30,8 @@ const GROWTH = 32;
 
 /** Cuts a stream of chunks into messages, which may be kept. */
 export class MessageReader {
+  /** No more of the message than this can arrive for now, so its buffer need not be larger. */
+  allowedBytes: number = Infinity;
   readonly #maxBytes: number;
   readonly #borrows: boolean;
   /** Unread from `#at` on. */
@@ -51,6 +53,11 @@ export class MessageReader {
   /** Bytes of the incomplete message. */
   get size(): number {
     return this.#headerBytes + this.#filled;
+  }
+
+  /** The length of the incomplete message with its header; 0 while that header is incomplete. */
+  get wholeSize(): number {
+    return this.#headerBytes === FRAME_HEADER_BYTES ? FRAME_HEADER_BYTES + this.#length : 0;
   }
 
   /** `next` must have used up the previous chunk, and so returned "empty" or "partial". */
@@ -91,7 +98,7 @@ export class MessageReader {
     if (needed > this.#body.length) {
       let size = this.#length;
       while (size > GROWTH * needed) size = Math.ceil(size / GROWTH);
-      const body = Buffer.allocUnsafeSlow(size);
+      const body = Buffer.allocUnsafeSlow(Math.max(needed, Math.min(size, this.allowedBytes)));
       if (this.#filled > 0) body.set(this.#body.subarray(0, this.#filled));
       this.#body = body;
     }

@@ -2,6 +2,7 @@
  * One gRPC call as its handler sees it, over one HTTP/2 stream. A call ends exactly once, and the
  * small messages of one turn of the event loop are sent in one DATA frame.
  */
+import type { Hold } from "../../engine/service/ports.ts";
 import * as rpc from "../../engine/service/rpc.ts";
 import type { Headers } from "../http2/hpack.ts";
 import { encodeHeaders } from "../http2/hpack.ts";
@@ -11,6 +12,12 @@ import { decompress, ENCODINGS } from "./compression.ts";
 import { MessageReader } from "./frame.ts";
 import { type FrameWriter, isLargeMessage, largeFrame } from "./frame-writer.ts";
 import type { Method } from "./method.ts";
+import {
+  BASE_WINDOW_BYTES,
+  type RequestMemory,
+  type Sender,
+  WIDE_WINDOW_BYTES,
+} from "./request-memory.ts";
 import * as status from "./status.ts";
 import type { Traits } from "../../engine/protocol/clients.ts";
 import { traitsOf } from "./client-traits.ts";
@@ -27,8 +34,9 @@ export interface Route {
   readonly maxMessageFields: number;
   /** Shared by all calls of the server. */
   readonly frames: FrameWriter;
-  /** Incomplete request messages of all calls of the server. */
-  readonly incomplete: { readonly limitBytes: number; usedBytes: number };
+  readonly memory: RequestMemory;
+  /** The reply to a unary call that has found no memory. Without one it gets a status. */
+  readonly busyReply: ((call: ServerCall) => unknown) | undefined;
   /** Called once for each call, when it has ended. */
   readonly ended: (call: ServerCall, code: number) => void;
 }
@@ -41,8 +49,14 @@ const RESPONSE_HEADERS = {
 const RESPONSE_BLOCK = encodeHeaders(RESPONSE_HEADERS);
 const OK_TRAILERS = encodeHeaders({ "grpc-status": "0" });
 const COALESCED_BYTES = 16 << 10;
+/** A smaller message is not worth counting beside the objects that its requests take anyway. */
+const HELD_BYTES = 2 << 10;
+const REFUSALS = {
+  busy: "the server has no memory for the request now: repeat it",
+  stalled: "the request arrives too slowly, and other requests need its memory",
+};
 
-export class ServerCall implements StreamListener, rpc.RpcCall {
+export class ServerCall implements StreamListener, Sender, rpc.RpcCall {
   readonly method: Method;
   /** The request's headers; metadata is among them. */
   readonly headers: Headers;
@@ -55,13 +69,16 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
   context: unknown = undefined;
   /** The encoded size of the latest request message. */
   lastMessageBytes = 0;
+  hold: Hold | undefined = undefined;
   readonly #route: Route;
   readonly #stream: ServerStream;
   #reader: MessageReader;
   #outgoing: Buffer[] = [];
   #flushing = false;
   #messages = 0;
-  #incompleteBytes = 0;
+  /** Whether the budget knows of an incomplete message, and whether it counts the wide window. */
+  #isArriving = false;
+  #isWide = false;
   #headersSent = false;
   #ended = false;
   #deadline: NodeJS.Timeout | undefined;
@@ -178,11 +195,13 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
     if (this.#ended) return;
     this.#reader.push(chunk);
     for (;;) {
+      this.#reader.allowedBytes = this.#reader.size + chunk.length + this.#stream.credit;
       const next = this.#reader.next();
       switch (next.type) {
         case "empty":
+          return;
         case "partial":
-          return this.#countIncomplete(this.#reader.size);
+          return this.#beginArrival();
         case "compressed":
           this.#deliverCompressed(next.bytes);
           if (this.#ended) return;
@@ -219,13 +238,54 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
     this.#route.handler.cancelled?.(this);
   }
 
-  #countIncomplete(bytes: number): void {
-    const { incomplete } = this.#route;
-    incomplete.usedBytes += bytes - this.#incompleteBytes;
-    this.#incompleteBytes = bytes;
-    if (bytes === 0 || incomplete.usedBytes <= incomplete.limitBytes) return;
-    const cause = `incomplete requests exceed the server's limit of ${incomplete.limitBytes} bytes`;
-    this.abort(status.UNAVAILABLE, cause);
+  /** @internal */
+  renewing(): number {
+    if (this.isStream && !this.#ended) this.#isWide ||= this.#route.memory.widen();
+    return this.#isWide ? WIDE_WINDOW_BYTES : BASE_WINDOW_BYTES;
+  }
+
+  /** @internal */
+  get isStream(): boolean {
+    return this.method.clientStreaming;
+  }
+
+  /** @internal */
+  get receivedBytes(): number {
+    return this.#reader.size;
+  }
+
+  /** @internal A client that does not read its replies has only itself to blame. */
+  get isHeldBack(): boolean {
+    const { backlog, outbox } = this.connection;
+    return backlog?.isFull === true && outbox.room > 0;
+  }
+
+  /** @internal */
+  granted(): void {
+    this.#stream.isWaiting = false;
+    this.#stream.allow(this.#reader.wholeSize - this.#reader.size);
+  }
+
+  /** @internal */
+  refused(cause: "busy" | "stalled"): void {
+    const reply = this.isStream ? undefined : this.#route.busyReply?.(this);
+    if (reply === undefined) this.abort(status.UNAVAILABLE, REFUSALS[cause]);
+    else this.reply(reply);
+  }
+
+  #beginArrival(): void {
+    const { wholeSize, size } = this.#reader;
+    if (this.#isArriving || wholeSize === 0) return;
+    const allowedBytes = size + this.#stream.credit;
+    this.#isArriving = true;
+    this.#stream.isWaiting = wholeSize > allowedBytes;
+    this.#route.memory.begin(this, wholeSize, allowedBytes, this.#isWide);
+  }
+
+  #endArrival(): void {
+    if (!this.#isArriving) return;
+    this.#isArriving = false;
+    this.#route.memory.end(this);
   }
 
   #deliverCompressed(bytes: Uint8Array): void {
@@ -235,6 +295,7 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
   }
 
   #deliver(bytes: Uint8Array): void {
+    this.#endArrival();
     this.#messages += 1;
     this.lastMessageBytes = bytes.length;
     if (this.#messages > 1 && !this.method.clientStreaming) {
@@ -242,10 +303,20 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
       return;
     }
     const decoded = this.method.request.decode(bytes, this.#route.maxMessageFields);
-    if (decoded.ok) this.#route.handler.message(this, decoded.value);
+    if (decoded.ok) this.#handle(decoded.value);
     else if (decoded.hasTooManyFields === true)
       this.abort(status.RESOURCE_EXHAUSTED, `the request is too large: ${decoded.reason}`);
     else this.abort(status.INTERNAL, `the request is malformed: ${decoded.reason}`);
+  }
+
+  /** A unary call keeps its message until it ends. The requests of a stream keep theirs. */
+  #handle(message: unknown): void {
+    const { memory, handler } = this.#route;
+    const bytes = this.lastMessageBytes;
+    this.hold = bytes < HELD_BYTES ? undefined : memory.holdOf(bytes);
+    this.hold?.keep();
+    handler.message(this, message);
+    if (this.isStream) this.hold?.release();
   }
 
   #respond(): void {
@@ -265,10 +336,10 @@ export class ServerCall implements StreamListener, rpc.RpcCall {
 
   #finish(code: number): void {
     this.#ended = true;
-    if (this.#incompleteBytes > 0) {
-      this.#reader = new MessageReader(0);
-      this.#countIncomplete(0);
-    }
+    if (this.#isArriving) this.#reader = new MessageReader(0);
+    this.#endArrival();
+    if (this.#isWide) this.#route.memory.narrow();
+    if (!this.isStream) this.hold?.release();
     if (this.#deadline !== undefined) clearTimeout(this.#deadline);
     this.#route.ended(this, code);
   }

@@ -11,6 +11,7 @@ import { every } from "../periodic.ts";
 import { ENCODINGS } from "./compression.ts";
 import type { Method, Service } from "./method.ts";
 import { FrameWriter } from "./frame-writer.ts";
+import { BASE_WINDOW_BYTES, RequestMemory, TICK_MS } from "./request-memory.ts";
 import { endOf, ServerCall } from "./server-call.ts";
 import type { Handler, Route } from "./server-call.ts";
 import * as status from "./status.ts";
@@ -28,6 +29,9 @@ export interface GrpcServerOptions {
   readonly maxMessageBytes: number;
   /** The budget for unsent replies, over all connections. */
   readonly maxUnsentBytes?: number;
+  /** The budget for requests, over all connections. */
+  readonly requestMemory?: RequestMemory;
+  readonly busyReply?: Route["busyReply"];
   /** Called for each connection that the server closes because of its client. */
   readonly rejected?: (reason: string, remote: string) => void;
   /** Called for every call that has ended, with its status and duration. */
@@ -45,11 +49,10 @@ export interface GrpcServer {
   /** Connections and calls at this moment. */
   load(): { readonly sessions: number; readonly calls: number };
   /** Bytes held for clients at this moment. */
-  memory(): { readonly "unsent-replies": number; readonly "incomplete-requests": number };
+  memory(): { readonly "unsent-replies": number; readonly requests: number };
 }
 
-/** The flow-control windows of a stream and of a connection. */
-const STREAM_WINDOW_BYTES = 1 << 20;
+/** The budget counts the windows of streams, so that of a connection only has to be ample. */
 const SESSION_WINDOW_BYTES = 16 << 20;
 const MAX_STREAMS = 10_240;
 const MAX_HEADER_BYTES = 64 << 10;
@@ -78,12 +81,13 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
     options.observe?.(call.method, code, performance.now() - call.startedAt);
   };
   const budget = { limitBytes: options.maxUnsentBytes ?? 64 * MIB, usedBytes: 0 };
-  const incomplete = { limitBytes: options.maxMessageBytes + 32 * MIB, usedBytes: 0 };
-  const routes = routesOf(options, incomplete, ended);
+  const memory = options.requestMemory ?? new RequestMemory(2 * options.maxMessageBytes + 64 * MIB);
+  const routes = routesOf(options, memory, ended);
   const deadlines = new Deadlines();
   const stopTicks = every(1000, () => {
     for (const session of sessions) session.tick();
   });
+  const stopGrants = every(TICK_MS, () => memory.tick());
   const opened = (stream: ServerStream): void => {
     const call = openCall(routes, stream, deadlines);
     if (call === undefined) return;
@@ -103,7 +107,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
           sessions.delete(session);
           if (sessions.size === 0) deserted?.();
         },
-        streamWindowBytes: STREAM_WINDOW_BYTES,
+        streamWindowBytes: BASE_WINDOW_BYTES,
         sessionWindowBytes: SESSION_WINDOW_BYTES,
         maxStreams: MAX_STREAMS,
         maxHeaderBytes: MAX_HEADER_BYTES,
@@ -113,7 +117,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
     load: () => ({ sessions: sessions.size, calls }),
     memory: () => ({
       "unsent-replies": budget.usedBytes,
-      "incomplete-requests": incomplete.usedBytes,
+      requests: memory.usedBytes,
     }),
     async close(withinMs) {
       stopTicks();
@@ -128,6 +132,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
           };
         });
       }
+      stopGrants();
       for (const session of sessions) session.destroy();
     },
   };
@@ -138,7 +143,7 @@ const isStream = ({ clientStreaming, serverStreaming }: Method): boolean =>
 
 function routesOf(
   options: GrpcServerOptions,
-  incomplete: Route["incomplete"],
+  memory: RequestMemory,
   ended: Route["ended"],
 ): ReadonlyMap<string, Route> {
   const routes = new Map<string, Route>();
@@ -155,7 +160,8 @@ function routesOf(
         maxMessageBytes: options.maxMessageBytes,
         maxMessageFields,
         frames,
-        incomplete,
+        memory,
+        busyReply: options.busyReply,
         ended,
       });
     }

@@ -24,7 +24,7 @@ export interface SessionOptions {
   readonly opened: (stream: ServerStream) => void;
   /** Once, after all open streams were aborted. `cause` is set if the server closed it. */
   readonly closed: (cause: string | undefined) => void;
-  /** The flow-control windows of a stream and of the connection. */
+  /** The first flow-control window of a stream, and that of the connection. */
   readonly streamWindowBytes: number;
   readonly sessionWindowBytes: number;
   readonly maxStreams: number;
@@ -103,7 +103,7 @@ export class ServerSession implements Connection {
       [frames.MAX_HEADER_LIST_SIZE, options.maxHeaderBytes],
     ]);
     this.#send(frames.SETTINGS, 0, 0, settings);
-    this.#grant(0, options.sessionWindowBytes - frames.DEFAULT_WINDOW);
+    this.#grant(options.sessionWindowBytes - frames.DEFAULT_WINDOW);
   }
 
   get isOpen(): boolean {
@@ -270,7 +270,7 @@ export class ServerSession implements Connection {
   }
 
   #onData(frame: Frame): void {
-    const { sessionWindowBytes, streamWindowBytes } = this.#options;
+    const { sessionWindowBytes } = this.#options;
     const data = unpadded(frame);
     this.#taken += frame.payload.length;
     if (this.#taken > sessionWindowBytes) {
@@ -282,9 +282,9 @@ export class ServerSession implements Connection {
       return;
     }
     if (stream.remoteEnded) return stream.reset(frames.STREAM_CLOSED);
-    stream.taken += frame.payload.length;
-    if (stream.taken > streamWindowBytes) return stream.reset(frames.FLOW_CONTROL_ERROR);
-    if (2 * stream.taken >= streamWindowBytes) this.#unacknowledged.add(stream);
+    stream.credit -= frame.payload.length;
+    if (stream.credit < 0) return stream.reset(frames.FLOW_CONTROL_ERROR);
+    if (2 * stream.credit <= stream.fullCredit) this.#unacknowledged.add(stream);
     stream.receive(data, (frame.flags & frames.END_STREAM) !== 0);
   }
 
@@ -295,18 +295,18 @@ export class ServerSession implements Connection {
     if (this.outbox.unsentBytes > 0 && this.outbox.room <= 0) return;
     if (this.backlog?.isFull === true) return;
     for (const stream of this.#unacknowledged) {
-      if (stream.paused) continue;
+      if (stream.paused || stream.isWaiting) continue;
       this.#unacknowledged.delete(stream);
-      if (!stream.remoteEnded) this.#grant(stream.id, stream.taken);
-      stream.taken = 0;
+      stream.fullCredit = stream.listener?.renewing?.() ?? stream.fullCredit;
+      stream.allow(stream.fullCredit);
     }
     if (!isDue) return;
-    this.#grant(0, this.#taken);
+    this.#grant(this.#taken);
     this.#taken = 0;
   }
 
-  #grant(stream: number, bytes: number): void {
-    this.#send(frames.WINDOW_UPDATE, 0, stream, frames.words(bytes));
+  #grant(bytes: number): void {
+    this.#send(frames.WINDOW_UPDATE, 0, 0, frames.words(bytes));
   }
 
   /** Undefined for a closed stream. */
@@ -335,7 +335,8 @@ export class ServerSession implements Connection {
     if (!decoded.ok || !validation.isValidRequest(decoded.headers)) {
       return this.sendReset(id, frames.PROTOCOL_ERROR);
     }
-    const stream = new ServerStream(this, id, decoded.headers, this.#initialWindow);
+    const credit = this.#options.streamWindowBytes;
+    const stream = new ServerStream(this, id, decoded.headers, this.#initialWindow, credit);
     this.#streams.add(numberOf(id), stream);
     this.#options.opened(stream);
     if (ended) stream.receive(undefined, true);

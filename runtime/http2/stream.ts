@@ -16,6 +16,10 @@ export interface StreamListener {
   receiveEnd(): void;
   /** The stream is gone before both sides had ended it. */
   receiveClose(): void;
+  /**
+   * The stream's window is about to be renewed. Returns the size that it should have from now on.
+   */
+  renewing?(): number;
 }
 
 /** Requests that were received and have not started. */
@@ -60,8 +64,13 @@ export class ServerStream {
   listener: StreamListener | undefined;
   /** Bytes of data that the client takes on this stream. May be negative (RFC 9113, 6.9.2). */
   window: number;
-  /** Bytes of data that were taken and not yet given back to the client's window. */
-  taken = 0;
+  /**
+   * The bytes of data that the client may still send, and the number to which a renewal raises it.
+   */
+  credit: number;
+  fullCredit: number;
+  /** While set, a message waits for memory, and the client gets no more window on this stream. */
+  isWaiting = false;
   /** While set, the client gets no more window on this stream. */
   paused = false;
   remoteEnded = false;
@@ -76,13 +85,28 @@ export class ServerStream {
   #tail: Tail | undefined;
   #flushed: (() => void) | undefined;
 
-  constructor(connection: Connection, id: number, headers: Headers, window: number) {
+  constructor(
+    connection: Connection,
+    id: number,
+    headers: Headers,
+    window: number,
+    credit: number,
+  ) {
+    this.credit = this.fullCredit = credit;
     this.connection = connection;
     this.id = id;
     this.headers = headers;
     const length = headers["content-length"];
     this.#expectedBytes = length === undefined ? undefined : Number(length);
     this.window = window;
+  }
+
+  /** Lets the client send at least so many more bytes. */
+  allow(bytes: number): void {
+    if (bytes <= this.credit || this.remoteEnded) return;
+    const update = frames.words(bytes - this.credit);
+    this.connection.outbox.frame(frames.WINDOW_UPDATE, 0, this.id, update);
+    this.credit = bytes;
   }
 
   /** The answer's headers, as an encoded block. */

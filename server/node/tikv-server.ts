@@ -62,6 +62,7 @@ import { openNodeDisk } from "../../runtime/files/node-keys.ts";
 import { every } from "../../runtime/periodic.ts";
 import { awaitUpgradedPd } from "./older-nodes.ts";
 import { PieceSender, type SendPiece } from "./piece-sender.ts";
+import { budgetOf } from "../service/request-memory.ts";
 import { IdleCores } from "./idle-cores.ts";
 import { ProcessorLoad } from "./processor-load.ts";
 import { type OpenedStore, openStore, StoreHost } from "./store-host.ts";
@@ -313,9 +314,11 @@ class Store {
       ...this.#br.services,
       { service: HEALTH_SERVICE, handler: this.#health.handler },
     ]);
+    const { memoryBytes } = this.#driver.state.config.throttle;
     return createGrpcServer({
       services: withoutOldClients(() => engine.levelsOf(this.#driver.state).active, services),
-      ...limitsFor(this.#driver.state.config.throttle.memoryBytes),
+      ...limitsFor(memoryBytes),
+      ...budgetOf(this.#host.admission, memoryBytes, () => engine.storeId(this.#driver.state) ?? 0),
       rejected: rejectionLog(this.#logger),
       observe: ({ path, clientStreaming }, code, milliseconds) => {
         if (!clientStreaming) calls.observe(methodName(path), milliseconds, code !== 0);

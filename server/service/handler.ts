@@ -5,7 +5,7 @@
  */
 import type { Ticket } from "../../engine/base/ids.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
-import type { Waiter } from "../../engine/service/ports.ts";
+import type { Hold, Waiter } from "../../engine/service/ports.ts";
 import { STOPPING } from "../../engine/service/rpc.ts";
 import type { Handler, ServerCall } from "../../runtime/grpc/server-call.ts";
 import * as status from "../../runtime/grpc/status.ts";
@@ -37,6 +37,10 @@ class UnaryWaiter implements Waiter {
 
   constructor(call: ServerCall) {
     this.call = call;
+  }
+
+  get hold(): Hold | undefined {
+    return this.call.hold;
   }
 
   get ended(): boolean {
@@ -81,10 +85,12 @@ class StreamState {
 }
 
 class StreamWaiter implements Waiter {
+  readonly hold: Hold | undefined;
   readonly #stream: StreamState;
   ticket: Ticket | undefined;
 
   constructor(stream: StreamState) {
+    this.hold = stream.call.hold;
     this.#stream = stream;
   }
 

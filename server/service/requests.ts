@@ -6,8 +6,9 @@ import { Ticket, nextTicket } from "../../engine/base/ids.ts";
 import type { Signal } from "../../client/core/ports.ts";
 import { Ending } from "../../client/core/calls/signals.ts";
 import { INTERNAL } from "../../engine/protocol/status.ts";
+import { STORE_METHODS } from "../../engine/protocol/store-methods.ts";
 import type { Admission } from "../../engine/service/admission/admission.ts";
-import type { Server, Waiter } from "../../engine/service/ports.ts";
+import type { Hold, Server, Waiter } from "../../engine/service/ports.ts";
 import type { ScanGuard } from "../../engine/service/scans/guard.ts";
 import { RecentMap } from "../../runtime/recent-map.ts";
 
@@ -46,6 +47,8 @@ export class Requests implements Server {
   readonly admission: Admission | undefined;
   readonly #asker: Asker;
   readonly #waiting = new RecentMap<Waiter>(4096);
+  /** The large messages that the machine keeps. A write runs to its end even if it is cancelled. */
+  readonly #held = new Map<Ticket, { readonly hold: Hold; readonly runsToEnd: boolean }>();
   #last = Ticket(0);
 
   constructor(asker: Asker) {
@@ -61,6 +64,12 @@ export class Requests implements Server {
     const ticket = (this.#last = nextTicket(this.#last));
     this.#asker.observer?.asked(ticket, method, request, waiter);
     const preparation = this.prepare?.(method, request);
+    const { hold } = waiter;
+    if (hold !== undefined) {
+      const isWrite = STORE_METHODS.get(method)?.load?.type === "write";
+      this.#held.set(ticket, { hold, runsToEnd: isWrite && preparation === undefined });
+      hold.keep();
+    }
     if (preparation === undefined) {
       this.#add(ticket, method, request, waiter);
       this.#asker.request(ticket, method, request, waiter.call);
@@ -99,12 +108,20 @@ export class Requests implements Server {
 
   answer(ticket: Ticket, response: unknown): void {
     const timed = this.#asker.observer?.answered(ticket, response) ?? response;
+    this.#release(ticket);
     this.#waiting.take(ticket)?.answered(timed);
   }
 
   refuse(ticket: Ticket, code: number, message: string): void {
     this.#asker.observer?.dropped(ticket, "refused");
+    this.#release(ticket);
     this.#waiting.take(ticket)?.refused(code, message);
+  }
+
+  #release(ticket: Ticket): void {
+    if (this.#held.size === 0) return;
+    this.#held.get(ticket)?.hold.release();
+    this.#held.delete(ticket);
   }
 
   /** The caller of `ticket` has cancelled. */
@@ -112,6 +129,7 @@ export class Requests implements Server {
     const waiter = this.#waiting.take(ticket);
     if (waiter === undefined) return;
     this.#asker.observer?.dropped(ticket, "cancelled");
+    if (this.#held.get(ticket)?.runsToEnd === false) this.#release(ticket);
     waiter.cancelled?.();
     this.#asker.cancelled(ticket);
   }

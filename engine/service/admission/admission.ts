@@ -9,13 +9,9 @@ import { TxnHeartBeatResponse } from "../../protocol/gen/kvrpcpb.ts";
 import { overloadReason } from "../../protocol/overload.ts";
 import type { TikvCall } from "../../protocol/services.ts";
 import { DEADLINE_EXCEEDED } from "../../protocol/status.ts";
-import {
-  deadlineExceeded,
-  regionErrorReply,
-  serverIsBusy,
-  staleCommand,
-} from "../../region/errors.ts";
+import { deadlineExceeded, serverIsBusy, staleCommand } from "../../region/errors.ts";
 import { DEFAULT_ADMISSION } from "../../store/defaults.ts";
+import { requestBytesOf } from "../../store/flow/throttle.ts";
 import type { ReadBacklog } from "../../store/reads/state.ts";
 import type { AdmissionConfig } from "../../store/types.ts";
 import type { Timers } from "../ports.ts";
@@ -24,6 +20,7 @@ import { CallerProbes } from "./caller-probes.ts";
 import type { Entry } from "./entry.ts";
 import type { Flow } from "./flow.ts";
 import { Overload, RANK_SPREAD_MS } from "./overload.ts";
+import { answerWith, overThreshold } from "./refusals.ts";
 import { hasBegun, isRead, LARGE_WORK } from "./request-cost.ts";
 import { MIN_WORK, TurnBudget } from "./turn-budget.ts";
 import { extendLock, undoes, WaitingWrites } from "./waiting-writes.ts";
@@ -38,8 +35,7 @@ const MAX_CHARGE = 100_000;
 /** All waiting requests are inspected this often, and in an overload as often as that is cheap. */
 const INSPECT_MS = 20;
 const INSPECTED_PER_MS = 500;
-const FULL_BACKOFF_MS = 1000;
-const MIN_QUEUE_BYTES = 64 << 20;
+export const FULL_BACKOFF_MS = 1000;
 
 export interface AdmissionPorts {
   readonly timers: Timers;
@@ -71,6 +67,8 @@ export interface AdmissionStatistics {
 
 export class Admission {
   readonly waiting: WaitingWrites = new WaitingWrites();
+  /** Whether the messages of all requests fill their budget. A server with a network sets it. */
+  lacksMemory: (() => boolean) | undefined;
   readonly #ports: AdmissionPorts;
   readonly #config: AdmissionConfig;
   readonly #budget: TurnBudget;
@@ -137,6 +135,7 @@ export class Admission {
   admit(entry: Entry): void {
     const { flow } = entry;
     const { kind, work } = entry.cost;
+    if (entry.addsMemory && this.lacksMemory?.() === true) return this.#refuseAsFull(entry);
     if (hasBegun(kind) && work < LARGE_WORK && entry.owner.hasRoomFor(entry)) {
       // Finishing what it began before the queue formed must not keep a flow out for long.
       if (flow.used < this.#virtualTime + this.#credit) this.#charge(flow, work);
@@ -149,8 +148,7 @@ export class Admission {
       entry.timeoutMs = Math.min(entry.timeoutMs, assumedDeadlineMs);
     const nowMs = this.#ports.timers.nowMs();
     if (this.waiting.count === 0 && this.#mayStart(entry, nowMs)) return this.#start(entry, nowMs);
-    if (this.exceedsMemory(flow, hasBegun(kind) ? 8 : 4))
-      return this.#refuse(entry, "queue_full", this.#overloaded(FULL_BACKOFF_MS));
+    if (this.exceedsMemory(flow, hasBegun(kind) ? 8 : 4)) return this.#refuseAsFull(entry);
     const thresholdMs = isRead(kind) ? (entry.context?.busyThresholdMs ?? 0) : 0;
     if (thresholdMs > 0 && this.#waitMsOf(flow) > thresholdMs)
       return this.#refuse(entry, "busy_threshold", overThreshold(this.#waitMsOf(flow)));
@@ -175,8 +173,22 @@ export class Admission {
 
   /** Whether all queues take `times` their usual memory, and this one is among the larger ones. */
   exceedsMemory(flow: Flow, times: number): boolean {
-    const limit = times * Math.max(MIN_QUEUE_BYTES, this.#ports.memoryBytes / 16);
+    const limit = (times * requestBytesOf(this.#ports.memoryBytes)) / 4;
     return this.waiting.bytes >= limit && 2 * flow.waiting.bytes * this.#flows.size >= limit;
+  }
+
+  /** Makes room for a message: refuses the newest large requests that wait, up to `bytes`. */
+  refuseWrites(bytes: number): void {
+    const large = [...this.#flows]
+      .flatMap((flow) => flow.entries())
+      .filter((one) => one.addsMemory);
+    let left = bytes;
+    for (const entry of large.sort((a, b) => b.sequence - a.sequence)) {
+      if (left <= 0) return;
+      left -= entry.cost.bytes;
+      entry.flow.take(entry);
+      if (!entry.waiter.ended) this.#refuseAsFull(entry);
+    }
   }
 
   /** A request no longer runs. It is a miss if it had waited, and its caller has gone. */
@@ -313,8 +325,7 @@ export class Admission {
     const backoffMs = overload.backoffMsOf(entry, nowMs);
     if (backoffMs === undefined) return false;
     overload.noteRefusal(nowMs);
-    const stale = entry.timesOutInTransit ? staleCommand().staleCommand : undefined;
-    this.#refuse(entry, "overload", { ...this.#overloaded(backoffMs), staleCommand: stale });
+    this.#refuse(entry, "overload", this.#overloaded(entry, backoffMs));
     return true;
   }
 
@@ -351,25 +362,21 @@ export class Admission {
     return work / this.#budget.workPerMs;
   }
 
-  #overloaded(backoffMs: number): RegionError {
-    return serverIsBusy(overloadReason(this.#ports.storeId()), backoffMs);
+  #overloaded(entry: Entry, backoffMs: number): RegionError {
+    const error = serverIsBusy(overloadReason(this.#ports.storeId()), backoffMs);
+    return entry.timesOutInTransit
+      ? { ...error, staleCommand: staleCommand().staleCommand }
+      : error;
+  }
+
+  #refuseAsFull(entry: Entry): void {
+    this.#refuse(entry, "queue_full", this.#overloaded(entry, FULL_BACKOFF_MS));
   }
 
   #refuse(entry: Entry, reason: RefusalReason, error: RegionError): void {
     this.#refused[reason] += 1;
     answerWith(entry, error);
   }
-}
-
-function answerWith({ method, waiter }: Entry, error: RegionError): void {
-  waiter.answered(regionErrorReply(method as TikvCall["method"], error).response);
-}
-
-/** client-go then reads from another replica. */
-function overThreshold(waitMs: number): RegionError {
-  const error = serverIsBusy("estimated wait time exceeds threshold", 0);
-  const estimatedWaitMs = Math.min(Math.ceil(waitMs), 2 ** 31);
-  return { ...error, serverIsBusy: { ...error.serverIsBusy!, estimatedWaitMs } };
 }
 
 /** A request's time counts from its arrival. A small part of it is not worth a copy. */

@@ -2,8 +2,8 @@
 import type { Ticket } from "../../base/ids.ts";
 import type { Cost } from "../../protocol/cost.ts";
 import type { Context } from "../../protocol/gen/kvrpcpb.ts";
-import type { Waiter } from "../ports.ts";
-import type { Flow } from "./flow.ts";
+import type { Hold, Waiter } from "../ports.ts";
+import { ENTRY_BYTES, type Flow } from "./flow.ts";
 
 /** client-go states 20 s or more, whatever the deadline of its context is. */
 const FIXED_TIMEOUT_MS = 20_000;
@@ -88,6 +88,19 @@ export class Entry implements Waiter {
 
   get call(): object {
     return this.waiter.call;
+  }
+
+  get hold(): Hold | undefined {
+    return this.waiter.hold;
+  }
+
+  /**
+   * Whether a store that lacks memory refuses it. Small requests pass, and so do those that end a
+   * transaction, which others wait for.
+   */
+  get addsMemory(): boolean {
+    const { kind, bytes } = this.cost;
+    return bytes >= ENTRY_BYTES && (kind !== "finish" || this.method === "KvPrewrite");
   }
 
   /** The work to expect now. */

@@ -5,7 +5,7 @@ import type { Entry } from "./entry.ts";
 import { hasBegun, LARGE_WORK } from "./request-cost.ts";
 
 /** The objects of a waiting request take about this much memory, beside its keys and values. */
-const ENTRY_BYTES = 1024;
+export const ENTRY_BYTES = 1024;
 
 /** Sums over waiting requests. */
 export class Waiting {
@@ -75,6 +75,12 @@ export class Flow {
     if (list.first === list.entries.length) this.#lists.delete(entry.cost.kind);
   }
 
+  /** The waiting requests, in no order. */
+  entries(): Entry[] {
+    const all = [...this.#lists.values()].flatMap(({ entries }) => entries);
+    return all.filter((entry) => entry?.isWaiting === true) as Entry[];
+  }
+
   /** Removes the requests that fail `test`. */
   retain(test: (entry: Entry) => boolean): void {
     for (const [kind, list] of this.#lists) {
@@ -99,6 +105,8 @@ export class Flow {
   #count(entry: Entry, sign: 1 | -1): void {
     assert(entry.isWaiting === sign < 0, "a request enters and leaves its queue in turn");
     entry.isWaiting = sign > 0;
+    if (sign > 0) entry.hold?.keep();
+    else entry.hold?.release();
     this.waiting.add(entry, sign);
     this.#total.add(entry, sign);
   }

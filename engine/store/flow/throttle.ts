@@ -39,6 +39,13 @@ const HARD_BACKOFF_MS = 1000;
 /** The lowest rate, as a fraction of that at the soft limit. */
 const SLOWEST = 1 / 64;
 
+/** The share of the memory limit that the data leaves to requests. */
+const REQUEST_SHARE = 1 / 8;
+
+/** The budget of all requests in a store with this memory limit. */
+export const requestBytesOf = (memoryBytes: number): number =>
+  Math.max(64 << 20, Math.floor(memoryBytes * REQUEST_SHARE));
+
 export function decideThrottling(load: Usage, config: ThrottleConfig): Throttling {
   if (load.blocked) {
     return { type: "full", reason: "no disk space for the Raft log", isReserveOpen: false };
@@ -55,7 +62,7 @@ export function decideThrottling(load: Usage, config: ThrottleConfig): Throttlin
 
 /** The decision apart from disk space. */
 function throttlingByBacklog(load: Usage, config: ThrottleConfig): Throttling {
-  if (load.memoryBytes >= config.memoryBytes) {
+  if (load.memoryBytes >= config.memoryBytes * (1 - REQUEST_SHARE)) {
     return refusal("memory usage has reached memory-usage-limit", HARD_BACKOFF_MS);
   }
   const fractions = [

@@ -189,22 +189,27 @@ test("an address with its scheme's default port keeps that port", () => {
   );
 });
 
-test("partly received messages are bounded over all calls", async () => {
-  const server = await startEchoServer(1 << 20);
+test("a message beyond the window gets the rest of it only within the server's budget", async () => {
+  // The budget is 96 MiB, and half of it is for such messages.
+  const server = await startEchoServer(16 << 20);
   const connection = new RawConnection(server.address);
   const piece = Buffer.alloc(frames.DEFAULT_MAX_PAYLOAD);
-  piece.writeUInt32BE(1 << 20, 1);
+  piece.writeUInt32BE((16 << 20) - 5, 1);
+  const granted = (id: number) =>
+    connection.until(({ type, stream }) => type === frames.WINDOW_UPDATE && stream === id);
+  const begin = (id: number) =>
+    connection.send(headersFrame(id), frames.frameOf(frames.DATA, 0, id, piece));
   connection.open();
-  // Each stream lacks 5 bytes of its message; the limit is 33 MiB.
-  for (let id = 1; id <= 67; id += 2) {
-    const data = frames.frameOf(frames.DATA, 0, id, piece);
-    connection.send(headersFrame(id), ...Array.from({ length: 64 }, () => data));
-  }
-  const { status } = await connection.answer(67);
-  const held = server.grpc.memory()["incomplete-requests"];
+  // The windows of 240 further streams fill their share of the budget.
+  for (let id = 1; id <= 487; id += 2) begin(id);
+  assert.is((await granted(5)).payload.readUInt32BE(0), (16 << 20) - 65_535);
+  assert.is((await connection.answer(487)).status, "14");
+  assert.is(server.grpc.memory().requests, (48 << 20) + 240 * 65_535);
+  connection.send(frames.frameOf(frames.RST_STREAM, 0, 1, frames.words(frames.NO_ERROR)));
+  await granted(7);
   connection.close();
   await server.close();
-  assert.equal([status, held], ["14", 33 << 20]);
+  await eventually("all bytes are free", async () => server.grpc.memory().requests === 0);
 });
 
 test.run();

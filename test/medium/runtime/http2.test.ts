@@ -199,7 +199,7 @@ test("data that is taken gives its windows back", () =>
     connection.open(headersFrame(1, { ...REQUEST, ":path": "/test.Echo/Collect" }));
     const message = Buffer.alloc(16_000);
     message.writeUInt32BE(message.length - 5, 1);
-    for (let count = 0; count < 40; count += 1) {
+    for (let count = 0; count < 3; count += 1) {
       connection.send(frames.frameOf(frames.DATA, 0, 1, message));
     }
     const update = await connection.until(

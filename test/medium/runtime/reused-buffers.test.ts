@@ -116,7 +116,7 @@ function slowStream() {
   const budget = { limitBytes: Infinity, usedBytes: 0 };
   const outbox = new Outbox(socket as unknown as Socket, budget, () => undefined);
   const connection = { outbox, sendable: 1 << 14, sent() {}, blocked() {} };
-  const stream = new ServerStream(connection as unknown as Connection, 1, {}, 0);
+  const stream = new ServerStream(connection as unknown as Connection, 1, {}, 0, 0);
   const complete = (count: number): void => {
     outbox.flush();
     for (const [chunk, done] of writes.splice(0, count)) {

@@ -9,9 +9,12 @@ import {
   RawGetRequest,
   RawGetResponse,
 } from "../../../engine/protocol/gen/kvrpcpb.ts";
-import { BatchCommandsRequest } from "../../../engine/protocol/gen/tikvpb.ts";
+import {
+  BatchCommandsRequest,
+  type BatchCommandsResponse,
+} from "../../../engine/protocol/gen/tikvpb.ts";
 import { TIKV_SERVICE } from "../../../engine/protocol/services.ts";
-import { createGrpcClient } from "../../../runtime/grpc/client.ts";
+import { createGrpcClient, type StreamEvents } from "../../../runtime/grpc/client.ts";
 import { FrameWriter } from "../../../runtime/grpc/frame-writer.ts";
 import { MessageReader } from "../../../runtime/grpc/frame.ts";
 import type { Method } from "../../../runtime/grpc/method.ts";
@@ -155,7 +158,7 @@ test("requests beyond the queue's bound get ServerIsBusy", () =>
     const client = createGrpcClient(address);
     let answers = 0;
     const isBusy = await new Promise<boolean>((resolve) => {
-      const stream = client.stream(BatchCommands, {
+      const events: StreamEvents<BatchCommandsResponse> = {
         message: ({ responses }) => {
           const errors = responses.map(
             ({ cmd }) => cmd?.case === "rawGet" && cmd.value.regionError,
@@ -164,8 +167,10 @@ test("requests beyond the queue's bound get ServerIsBusy", () =>
           else if (++answers > 1024) resolve(false);
         },
         ended: () => resolve(false),
-      });
-      for (let sent = 0; sent < MAX_WAITING + 4096; sent += 1024) stream.send(batchOf(1024));
+      };
+      // The window of one stream would stop the client first.
+      for (let sent = 0; sent < MAX_WAITING + 4096; sent += 1024)
+        client.stream(BatchCommands, events).send(batchOf(1024));
     });
     client.close();
     assert.ok(isBusy);

@@ -224,11 +224,26 @@ test("full queues stop and then refuse their own connection, but no other", () =
   const store = new ModelStore(30);
   const [large, small] = [1, 2].map(() => store.connect());
   const put: CallSpec = { method: "RawPut", fields: { value: new Uint8Array(1 << 20) } };
-  assert.is(store.burst(large!, put, 100).at(-1)!.busy, undefined);
+  assert.is(store.burst(large!, put, 25).at(-1)!.busy, undefined);
   assert.equal([large!.isFull, small!.isFull], [true, false]);
   assert.match(store.burst(large!, put, 1000).at(-1)!.busy!.reason, "store 7 is overloaded");
-  assert.ok(store.admission.statistics().waitingBytes < 258 << 20);
+  assert.ok(store.admission.statistics().waitingBytes < 66 << 20);
   assert.is(store.send(small!, GET).busy, undefined);
+});
+
+test("a store without memory refuses new data, and makes room with its newest waiting writes", () => {
+  const store = new ModelStore(30);
+  const queue = store.connect();
+  const put: CallSpec = { method: "RawPut", fields: { value: new Uint8Array(1 << 20) } };
+  const puts = store.burst(queue, put, 10);
+  store.admission.lacksMemory = () => true;
+  assert.ok(store.send(queue, put).busy);
+  const get = store.send(queue, GET);
+  store.admission.refuseWrites(3 << 20);
+  assert.equal(
+    [...puts, get].map(({ busy }) => busy !== undefined),
+    [...Array(7).fill(false), true, true, true, false],
+  );
 });
 
 test("large gets keep no scans out, and other scans do not keep out a flow's only one", () => {
