@@ -2,12 +2,15 @@
 import { EMPTY_KEY, type Key, keyAfter } from "../base/bytes.ts";
 import { type KeyMode, keyspaceOf, keyspaceRange, stripPrefix } from "../base/keyspace.ts";
 import { EVERYWHERE, type KeyRange } from "../base/range.ts";
+import { placeOfKey } from "../base/tuple-text.ts";
 import { decodeKey } from "../mvcc/keys.ts";
 import type { ChangeDataRequest } from "../protocol/gen/cdcpb.ts";
 import {
   APIVersion,
   type CheckTxnStatusRequest,
+  Context,
   type GetRequest,
+  type KeyRange as RequestRange,
 } from "../protocol/gen/kvrpcpb.ts";
 import { mapRequestKeys } from "../protocol/message-keys.ts";
 import { PROBE_SOURCE } from "../protocol/request-source.ts";
@@ -17,6 +20,7 @@ import { type Access, covers, type Rights } from "./rights.ts";
 import { type Denial, describeKey, describeRange, type Verdict } from "./verdict.ts";
 
 const NO_KEYSPACE = "the request names no keyspace: pass --keyspace, or the client's option for it";
+const MAX_PLACE_BYTES = 256;
 
 export function checkKeys(rights: Rights, access: Access, call: TikvCall): Verdict {
   const { method, request } = call;
@@ -24,7 +28,10 @@ export function checkKeys(rights: Rights, access: Access, call: TikvCall): Verdi
   const granted = rights[mode][access];
   const isV2 = "context" in request && request.context?.apiVersion === APIVersion.V2;
   let denial: Denial | undefined;
+  let isReader = false;
+  const mayMeetLocks = access === "read" && mode === "transactional" && !rights.hasGcRole;
   const range = (needed: KeyRange): KeyRange => {
+    if (mayMeetLocks) isReader ||= !covers(rights[mode].write, needed);
     if (!covers(granted, needed)) denial ??= denialOf(rights, access, mode, needed, isV2);
     return needed;
   };
@@ -40,13 +47,26 @@ export function checkKeys(rights: Rights, access: Access, call: TikvCall): Verdi
     const query = method === "KvCheckTxnStatus" ? statusQuery(rights, request) : undefined;
     return query === undefined ? denial : { type: "allowed", request: query };
   }
-  if (method !== "KvResolveLock" && method !== "KVPessimisticRollback")
-    return { type: "allowed", request };
-  if (request.keys.length > 0 || request.ranges.length > 0) return { type: "allowed", request };
-  // Without keys these affect the whole region, which may hold the locks of other users.
+  const isRegionWide =
+    (method === "KvResolveLock" || method === "KVPessimisticRollback") && request.keys.length === 0;
+  if (!isRegionWide)
+    return { type: "allowed", request: isReader ? asReader(rights, request) : request };
+  if (request.ranges.length > 0) return { type: "allowed", request: asReader(rights, request) };
+  // The region may hold the locks of other users.
   if (granted.length === 0) return denialOf(rights, access, mode, EVERYWHERE, isV2);
-  const ranges = granted.map(({ start, end }) => ({ startKey: start, endKey: end }));
-  return { type: "allowed", request: { ...request, ranges } };
+  return { type: "allowed", request: asReader(rights, { ...request, ranges: onWire(granted) }) };
+}
+
+const onWire = (ranges: readonly KeyRange[]): readonly RequestRange[] =>
+  ranges.map(({ start, end }) => ({ startKey: start, endKey: end }));
+
+/** Tells the store not to believe the request about locks that the user may only read. */
+function asReader({ transactional }: Rights, request: object): object {
+  const { context } = request as { readonly context?: Context };
+  // A store refuses a request without a context.
+  if (context === undefined) return request;
+  const reader = { writable: onWire(transactional.write) };
+  return { ...request, context: Context.make({ ...context, reader }) };
 }
 
 /** A store sends the whole region if a bound is no encoded key. */
@@ -111,6 +131,7 @@ function denialOf(
     user: name,
     right: `${access} access to ${mode} data${id === undefined ? "" : ` in keyspace ${id}`}`,
     keys: end === keyAfter(start) ? describeKey(shown.start) : describeRange(shown),
+    place: placeOfKey(shown.start.slice(0, MAX_PLACE_BYTES) as Key),
     ...(needsKeyspace && id === undefined && { hint: NO_KEYSPACE }),
   };
 }

@@ -58,6 +58,7 @@ import {
 import { chunkOfPessimisticRollback, pessimisticRollback } from "./command/pessimistic-rollback.ts";
 import { keysOfPrewrite, needsMaxTs, prewrite } from "./command/prewrite.ts";
 import { rangePrewrite } from "./command/range-prewrite.ts";
+import { limitToReader, mayWriteAll, resolvesLocks } from "./command/readers.ts";
 import {
   isMvccRead,
   isMvccWrite,
@@ -270,6 +271,19 @@ export function chunkOf(
 
 /** Evaluates a chunk of a write, whose keys are latched, on `view`. */
 export function evaluateWrite(
+  view: KvView,
+  call: MvccWrite,
+  chunk: Chunk,
+  context: EvaluationContext,
+): Evaluation<TikvReply> {
+  const evaluation = evaluateCommand(view, call, chunk, context);
+  const limits = call.request.context?.reader;
+  return limits === undefined || !resolvesLocks(call) || mayWriteAll(limits, chunk.keys)
+    ? evaluation
+    : limitToReader(view, call, evaluation, context.maxTs);
+}
+
+function evaluateCommand(
   view: KvView,
   call: MvccWrite,
   chunk: Chunk,

@@ -33,8 +33,10 @@ export interface Evaluation<Response> {
   readonly damage: RecordDamage | undefined;
   /** The trait of the client that has made the result differ from that for other clients. */
   readonly protection?: keyof Traits;
-  /** A lock that the client takes for expired, and whose outcome depends on other keys. */
-  readonly unfinished?: LockInfo;
+  /** Locks that the client takes for ended, and that the store's finisher must judge. */
+  readonly unfinished?: readonly LockInfo[];
+  /** The response would not be true yet, so the client must repeat the call. */
+  readonly isUndecided?: true;
 }
 
 export interface ReleasedLock {
@@ -82,7 +84,11 @@ export function evaluate<Response>(
     : refusedEvaluation(refuse, outcome.refusal);
   const { protection, unfinished } = draft;
   if (protection === undefined && unfinished === undefined) return evaluation;
-  return { ...evaluation, ...(protection && { protection }), ...(unfinished && { unfinished }) };
+  return {
+    ...evaluation,
+    ...(protection && { protection }),
+    ...(unfinished && { unfinished: [unfinished], ...(!outcome.ok && { isUndecided: true }) }),
+  };
 }
 
 function drafted<Response>(draft: Draft, response: Response): Evaluation<Response> {

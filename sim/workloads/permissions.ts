@@ -1,15 +1,13 @@
 /**
- * Two users whose grants on shared prefixes come and go. Each also has a prefix of its own, whose
- * locks the other one tries to commit.
+ * Two users whose grants on shared prefixes come and go. Each also has two prefixes of its own,
+ * whose locks the other one tries to commit. It may read one of them.
  */
 import * as kv from "../../engine/protocol/gen/kvrpcpb.ts";
 import { type Key, keyAfter, keyToBytes, prefixEnd } from "../../engine/base/bytes.ts";
 import { Backoff } from "../../client/core/calls/backoff.ts";
 import { REPEATABLE } from "../../client/core/routing/cluster.ts";
-import { keyFailure } from "../../client/core/locks/key-errors.ts";
 import { Ending } from "../../client/core/calls/signals.ts";
 import { AccessAction, AccessChange, Grant } from "../../engine/protocol/gen/accesspb.ts";
-import * as rpc from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { TikvCall } from "../../engine/protocol/services.ts";
 import { DENIED } from "../../engine/protocol/status.ts";
 import { pickNamed } from "../base/decisions/choices.ts";
@@ -25,8 +23,10 @@ import { serviceOf } from "../kernel/request-path.ts";
 import { perRun } from "../kernel/run-state.ts";
 import type { Client, World } from "../kernel/world.ts";
 import { asyncClient } from "./async-client.ts";
-import { callOf, send } from "./calls.ts";
+import { callOf } from "./calls.ts";
 import type { WorkloadDefinition } from "./definition.ts";
+import { runFinisher } from "./finisher.ts";
+import { keepLock } from "./foreign-locks.ts";
 import { failureOf, type Library, libraryOf, mixOf, modeOf, PATIENCE } from "./library.ts";
 import { checkedUser, usePermissions } from "./permission-gate.ts";
 
@@ -47,6 +47,10 @@ interface Users {
 type Operation = readonly [name: string, run: (random: Random, number: number) => Promise<unknown>];
 
 const prefixOf = (world: World, area: string): Key => `${tidbPrefix(world)}acl/${area}/` as Key;
+
+const otherThan = (user: string): string => USERS.find((name) => name !== user)!;
+/** The area that only this user writes, and the other one reads. */
+const shownBy = (user: string): string => `shown-by-${user}`;
 
 const sharedUsers = perRun((world): Users => ({
   world,
@@ -71,6 +75,7 @@ function userClient(users: Users, node: number, name: string, user: string): Cli
     const library = libraryOf(world, ports);
     const { txn } = library;
     users.libraries.set(user, library);
+    runFinisher(world, ports);
     const keyIn = (random: Random, area = pick(random, SHARED)): string =>
       `${prefixOf(world, area)}${below(random, 3)}`;
     const write = (random: Random, number: number): Promise<void> =>
@@ -102,7 +107,7 @@ function userClient(users: Users, node: number, name: string, user: string): Cli
       [4, ["write as a user", write]],
       [4, ["read as a user", read]],
       [2, ["scan as a user", scan]],
-      [2, ["keep a lock from another user", () => keepLock(users, user)]],
+      [2, ["keep a lock from another user", (random) => guardLock(users, user, random)]],
       [3, ["change grants", (random) => Promise.resolve(changeGrants(world, user, random))]],
       [
         settle<boolean>(world.decisions, "callsAtBoundaries", true, false) ? 5 : 0,
@@ -135,13 +140,16 @@ function submit(world: World, change: Partial<AccessChange>): void {
   orderLeader(world, { type: "access", change: AccessChange.make(change) });
 }
 
-/** Orders what is missing of the user, of its role of the same name, and of its own grant. */
+/** Orders what is missing of the user, of its role of the same name, and of its own grants. */
 function createUser(world: World, name: string): void {
   const policy = leaderOf(world)?.state?.catalog.access;
   const role = policy?.roles.find((one) => one.name === name);
-  const grant = Grant.make({ write: true, prefix: prefixOf(world, name) });
+  const grants = [name, shownBy(name), shownBy(otherThan(name))].map((area, i) =>
+    Grant.make({ write: i < 2, prefix: prefixOf(world, area) }),
+  );
   if (role === undefined) submit(world, { action: AccessAction.ADD_ROLE, name });
-  else if (role.grants.length === 0) submit(world, { action: AccessAction.GRANT, name, grant });
+  else if (role.grants.length === 0)
+    for (const grant of grants) submit(world, { action: AccessAction.GRANT, name, grant });
   if (role !== undefined && policy?.users.every((one) => one.name !== name) === true)
     submit(world, { action: AccessAction.ADD_USER, name, roles: [name] });
 }
@@ -181,24 +189,12 @@ function changeGrants(world: World, name: string, random: Random): void {
   submit(world, { action, name, grant });
 }
 
-/**
- * Prewrites a key, has the other user commit the region's locks of that transaction, and aborts.
- */
-async function keepLock({ world, checker, libraries }: Users, user: string): Promise<void> {
-  const { cluster, txn } = libraries.get(user)!;
-  const other = USERS.find((name) => name !== user)!;
-  const backoff = (): Backoff => new Backoff(cluster.ports, OPTIONS.timeoutMs, undefined);
-  const startVersion = await txn.timestamp(OPTIONS);
-  const key = `${prefixOf(world, user)}${startVersion}` as Key;
-  const mutations = [rpc.Mutation.make({ key, value: keyToBytes(key) })];
-  const prewrite = { mutations, primaryLock: key, startVersion, lockTtl: 1000 };
-  const { errors } = await send(cluster, key, "KvPrewrite", prewrite, backoff());
-  if (errors[0] !== undefined) throw keyFailure(errors[0]);
-  const resolve = { startVersion, commitVersion: await txn.timestamp(OPTIONS) };
-  await failureOf(send(libraries.get(other)!.cluster, key, "KvResolveLock", resolve, backoff()));
-  const status = await send(cluster, key, "KvCleanup", { key, startVersion }, backoff());
-  if (status.error !== undefined) throw keyFailure(status.error);
-  checker.expect(status.commitVersion === 0n, other, `has committed ${key}, a lock of ${user}`);
+async function guardLock(users: Users, user: string, random: Random): Promise<void> {
+  const { world, checker, libraries } = users;
+  const other = otherThan(user);
+  const prefix = prefixOf(world, pick(random, [user, shownBy(user)]));
+  const key = await keepLock(random, prefix, libraries.get(user)!, libraries.get(other)!);
+  checker.expect(key === undefined, other, `has committed ${key}, a lock of ${user}`);
 }
 
 /**

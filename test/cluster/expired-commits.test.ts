@@ -1,9 +1,10 @@
-/** A store with TLS, permissions and keyspaces finishes a tenant's expired asynchronous commits. */
+/** A store with TLS, permissions and keyspaces finishes expired commits, also for a reader. */
 import { rejects } from "node:assert/strict";
 import * as assert from "uvu/assert";
 import { Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { keyFailure } from "../../client/core/locks/key-errors.ts";
 import { Cluster } from "../../client/core/routing/cluster.ts";
+import { TxnClient } from "../../client/core/txn/txn-client.ts";
 import { Mutation } from "../../engine/protocol/gen/kvrpcpb.ts";
 import { FINISHER_SOURCE } from "../../engine/protocol/request-source.ts";
 import { chance, GrpcTransport, MonotonicClock } from "../../client/node/transport.ts";
@@ -18,12 +19,13 @@ const playground = new SecurePlayground();
 const clock = new MonotonicClock();
 const transports: GrpcTransport[] = [];
 
-async function start(): Promise<readonly [Cluster, Cluster]> {
+async function start(): Promise<readonly [Cluster, Cluster, Cluster]> {
   await playground.start(["--secure", "--keyspace=shop"]);
   await playground.addTenant("erin", "write", "shop", "own/");
   await playground.addTenant("frank", "write", "shop", "peer/");
+  await playground.addTenant("grace", "read", "shop", "own/");
   await playground.split("shop", ["own/m"]);
-  return [clusterOf("erin"), clusterOf("frank")];
+  return [clusterOf("erin"), clusterOf("frank"), clusterOf("grace")];
 }
 
 function clusterOf(user: string): Cluster {
@@ -52,18 +54,22 @@ interface Commit {
   readonly written?: number;
   readonly startVersion?: bigint;
   readonly lockTtl?: number;
+  /** How many keys are not prewritten, from the primary on. */
+  readonly skipped?: number;
+  readonly useAsyncCommit?: boolean;
 }
 
 async function prewrite(cluster: Cluster, commit: Commit): Promise<bigint> {
   const { keys, written, startVersion = await now(cluster), lockTtl = 1 } = commit;
-  for (const key of keys.slice(0, written)) {
+  const { skipped, useAsyncCommit = true } = commit;
+  for (const key of keys.slice(skipped, written)) {
     const { errors } = await send(cluster, key, "KvPrewrite", {
       mutations: [Mutation.make({ key, value: keyToBytes(key) })],
       primaryLock: keys[0]!,
-      secondaries: key === keys[0] ? keys.slice(1) : [],
+      secondaries: useAsyncCommit && key === keys[0] ? keys.slice(1) : [],
       startVersion,
       lockTtl,
-      useAsyncCommit: true,
+      useAsyncCommit,
     });
     if (errors[0] !== undefined) throw keyFailure(errors[0]);
   }
@@ -132,6 +138,38 @@ test("once a store has counted a key for the commit, its rollback follows the pr
     assert.is((await rollBack(others)).error === undefined, isPrimaryFirst);
     assert.is(await statesOf(erin, keys), isPrimaryFirst ? MISSING : STORED);
   }
+});
+
+test("a reader gets past the locks of every kind of dead transaction", async () => {
+  const [erin, , grace] = await tenants();
+  const reader = new TxnClient(grace);
+  for (const [name, commit, count] of [
+    ["whole", {}, 3],
+    ["partial", { written: 2 }, 0],
+    ["no primary", { skipped: 1, lockTtl: 300 }, 0],
+    ["two phases", { useAsyncCommit: false }, 0],
+    ["two phases, no primary", { useAsyncCommit: false, skipped: 1 }, 0],
+  ] as const) {
+    const keys = keysOf(`read ${name}`);
+    await prewrite(erin, { keys, ...commit });
+    assert.is((await reader.batchGet(keys.map(keyToBytes))).length, count, name);
+  }
+});
+
+test("a reader cannot roll back the rest of a commit, however many locks it has", async () => {
+  const [erin, , grace] = await tenants();
+  const [primaryLock, startVersion] = [Key("own/a/half"), await now(erin)];
+  const others = Array.from({ length: 700 }, (_, i) => Key(`own/z/half/${i}`));
+  for (const keys of [[primaryLock], others]) {
+    const mutations = keys.map((key) => Mutation.make({ key, value: keyToBytes(key) }));
+    await send(erin, keys[0]!, "KvPrewrite", { mutations, primaryLock, startVersion });
+  }
+  const commit = { keys: [primaryLock], startVersion, commitVersion: await now(erin) };
+  await send(erin, primaryLock, "KvCommit", commit);
+  await send(grace, others[0]!, "KvResolveLock", { startVersion });
+  assert.is(await statesOf(erin, [others[0]!, others[350]!, others[699]!]), STORED);
+  const named = await send(grace, others[0]!, "KvResolveLock", { startVersion, keys: others });
+  assert.ok(named.error);
 });
 
 test.run();

@@ -26,6 +26,7 @@ import { answerError } from "../admission/errors.ts";
 import { deadlineOf } from "../admission/checks.ts";
 import { runCoprocessor } from "./coprocessor.ts";
 import { runDataFile } from "./data-file.ts";
+import { finishMetLocks } from "./met-locks.ts";
 import { withExecDetails } from "./details.ts";
 import { forgetEndedScans, noteEmptyRanges } from "./empty-ranges.ts";
 import { askForSplit } from "./large-scans.ts";
@@ -286,6 +287,7 @@ function run(
   else if (step?.type === "done") {
     releaseWaiter(turn, "read", ticket);
     if (step.log !== undefined) turn.effects.push(step.log);
+    if (task.call.request.context?.reader !== undefined) finishMetLocks(turn, step.reply);
     reply(turn, ticket, withExecDetails(step.reply, task, monotonicMs));
   } else {
     const startedAt = task.startedAt ?? monotonicMs;

@@ -45,9 +45,10 @@ const LOCKS_AT_ONCE = 2048;
 const REGION_COST = 8;
 /**
  * An asynchronous commit that no client has asked about is finished this long after its expiry. Its
- * owner may only be waiting for an election, and nobody waits for its keys.
+ * owner may still be at work: client-go repeats a prewrite for 40 s without heartbeats, and may
+ * then roll back for a failed check of a key that it does not lock. Nobody waits for its keys.
  */
-export const ABANDONED_MS = 10_000;
+export const ABANDONED_MS = 60_000;
 /** A store without rounds still receives timestamps. It forgets removed replicas this often. */
 export const PRUNE_MS = 5000;
 

@@ -6,17 +6,14 @@ import { protectionLog } from "../../protocol/protections.ts";
 import { readIndexNotReady, type RegionError } from "../../region/errors.ts";
 import type { SchedulerTurn } from "./turn.ts";
 
-/**
- * Returns an error if the command needs the outcome of a commit that is not finished. All clients
- * repeat a call after that error, and then find the outcome.
- */
+/** All clients repeat a call after this error, and then find the outcome of the transaction. */
+export const undecided = (region: RegionId): RegionError => readIndexNotReady(region, UNDECIDED);
+
 export function protectClient(
   turn: SchedulerTurn,
-  region: RegionId,
-  { protection, unfinished, isRefused }: Evaluation<unknown>,
-): RegionError | undefined {
+  { protection, unfinished }: Evaluation<unknown>,
+): void {
   if (protection !== undefined) turn.effects.push(protectionLog(protection));
-  if (unfinished === undefined) return undefined;
-  turn.effects.push({ type: "finish_commit", lock: unfinished });
-  return isRefused === true ? readIndexNotReady(region, UNDECIDED) : undefined;
+  if (unfinished === undefined) return;
+  for (const lock of unfinished) turn.effects.push({ type: "finish_commit", lock });
 }

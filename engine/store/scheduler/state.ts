@@ -83,6 +83,8 @@ export interface Running {
   readonly gate: "close" | "open" | undefined;
   /** The answer was given when the entry was proposed. */
   readonly answered: boolean;
+  /** A chunk has left locks to the finisher, so the call must not succeed. */
+  readonly isUndecided: boolean;
   /** Monotonic time up to which the write may wait for locks; undefined before it has met one. */
   readonly waitsUntil: number | undefined;
   /** Monotonic time after which the write is no longer evaluated. */
@@ -109,6 +111,7 @@ export const withProgress = (running: Running, progress: Pick<Running, Progress>
   operations: progress.operations,
   gate: running.gate,
   answered: running.answered,
+  isUndecided: running.isUndecided,
   waitsUntil: running.waitsUntil,
   deadlineAt: running.deadlineAt,
   from: running.from,

@@ -18,7 +18,7 @@ import {
   maxTsOf,
 } from "../../mvcc/calls.ts";
 import type { Evaluation } from "../../mvcc/evaluation.ts";
-import { protectClient } from "./protections.ts";
+import { protectClient, undecided } from "./protections.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import { isLeader } from "../../raft/query.ts";
 import {
@@ -103,6 +103,7 @@ export function onMvccWrite(
     operations: [],
     gate: undefined,
     answered: false,
+    isUndecided: false,
     waitsUntil: undefined,
     deadlineAt,
     from: undefined,
@@ -252,8 +253,10 @@ function evaluateChunk(
     evaluateWrite(view, running.call, chunk, { bounds, maxTs, isAwaited }),
   );
   if (evaluation === undefined) return;
-  const undecided = protectClient(turn, running.region, evaluation);
-  if (undecided !== undefined) return endWith(turn, running, undecided);
+  protectClient(turn, evaluation);
+  // The finisher gets the locks of all chunks, because clients repeat a call only a few times.
+  if (evaluation.isUndecided === true)
+    return onChunkDone(turn, { ...running, isUndecided: true }, evaluation.response, replica);
   turn.scheduler.deleted = afterWrite(turn.scheduler.deleted, running.region, chunk.keys);
   const { memoryLocks } = evaluation;
   const resolutionTs = resolutionTimestampOf(running.call, evaluation);
@@ -347,7 +350,8 @@ function onChunkDone(
   if (next === undefined) {
     if (replica !== undefined && isFlashedBack(call, response)) {
       passGate(turn, running, replica, call, "open");
-    } else end(turn, running, response);
+    } else if (running.isUndecided) endWith(turn, running, undecided(running.region));
+    else end(turn, running, response);
   } else if (replica === undefined) {
     endWith(turn, running, regionNotFound(running.region));
   } else {

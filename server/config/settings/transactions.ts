@@ -74,7 +74,7 @@ export const TRANSACTION_SETTINGS = {
     default: true,
     meaning: [
       "whether replicas serve [stale reads](../build/connections.md#replica-and-stale-reads)",
-      "without asking their leader",
+      "without asking their leader, and stores finish expired asynchronous commits that no client meets",
     ],
   },
   "resolved-ts.advance-ts-interval": {

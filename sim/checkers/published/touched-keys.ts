@@ -29,6 +29,10 @@ interface Keys {
   readonly locks?: readonly Keys[];
 }
 
+interface Ranged {
+  readonly ranges: readonly KeyRange[];
+}
+
 export function checkTouchedKeys(
   step: StoreStep,
   ticket: Ticket,
@@ -78,10 +82,11 @@ function mayTouch(rights: Rights, { method, request }: TikvCall, key: Key): bool
   const verdict = authorize(rights, TIKV_SERVICE.methods[method].path, request);
   if (verdict.type !== "allowed") return false;
   if (verdict.request === request) return true;
+  const isRegionWide = (verdict.request as Ranged).ranges !== (request as Ranged).ranges;
   if (method === "KvCheckTxnStatus") {
     const query = verdict.request as typeof request;
     return query.rollbackIfNotExist || query.currentTs > 0n || query.callerStartTs > 0n;
   }
-  const { ranges } = verdict.request as { readonly ranges: readonly KeyRange[] };
-  return ranges.some(({ startKey, endKey }) => inRange(key, startKey, endKey));
+  const { ranges } = verdict.request as Ranged;
+  return !isRegionWide || ranges.some(({ startKey, endKey }) => inRange(key, startKey, endKey));
 }

@@ -1,33 +1,19 @@
 /** Stories in which a store finishes an asynchronous commit, because its clients do not. */
 import { keyAfter, keyToBytes } from "../../../engine/base/bytes.ts";
 import { physicalOf, Timestamp } from "../../../engine/base/timestamp.ts";
-import { CommitFinisher } from "../../../client/core/locks/commit-finisher.ts";
-import { ABANDONED_MS } from "../../../engine/store/resolved-ts/rounds.ts";
 import { chance, pick, type Random } from "../../base/random.ts";
-import { EFFECT_STARTING } from "../../kernel/events.ts";
-import { on, type PerRun, perRun } from "../../kernel/run-state.ts";
 import { expect, send } from "../calls.ts";
+import { handedOver } from "../finisher.ts";
 import { failureOf, TIMEOUT } from "../library.ts";
-import { CHECK, FORK, JAVA, PYTHON, RUST, type Stage } from "./clients.ts";
+import { CHECK, FORK, JAVA, PYTHON, RUST } from "./clients.ts";
 import { HALF, type Stories, type Story } from "./story.ts";
 
 const POLL_MS = 250;
+/** How long a store leaves an expired commit to its client, and how much of that a story skips. */
+const ABANDONED_MS = 60_000;
+const AGE_MS = 52_000;
 /** Without faults: the wait for an unmet lock, and several rounds of resolved timestamps. */
-const MAX_POLLS = (ABANDONED_MS + 15_000) / POLL_MS;
-
-/** The start timestamps of the locks that stores have given to the finisher. */
-const handedOver: PerRun<Set<bigint>> = perRun(() => new Set());
-
-/** Runs the finisher of all stores. A simulated store cannot run a client's code itself. */
-export function runFinisher({ world, cluster }: Stage): void {
-  const finisher = new CommitFinisher(cluster, () => undefined);
-  on(world, EFFECT_STARTING, (_world, _machine, effect) => {
-    if (effect.type !== "finish_commit") return;
-    handedOver(world).add(effect.lock.lockVersion);
-    world.needsDrain = true;
-    void Promise.resolve(effect.lock).then((lock) => finisher.finish(lock));
-  });
-}
+const MAX_POLLS = (ABANDONED_MS - AGE_MS + 15_000) / POLL_MS;
 
 /** The owner has died after its prewrites, or has met a conflict at `other`. */
 async function abandon(story: Story, isComplete: boolean, txnSize: bigint = 2n): Promise<void> {
@@ -87,12 +73,19 @@ async function askedCommit(story: Story, random: Random): Promise<void> {
   await story.expectStored([first, last], isComplete);
 }
 
-/** No client meets the locks. */
-export async function unmetCommit(story: Story, random: Random): Promise<void> {
-  if (!story.stage.world.knobs.resolvedTs) return;
+/**
+ * No client meets the locks. The transaction is old, so that the run need not wait for a minute.
+ */
+export async function unmetCommit(fresh: Story, random: Random): Promise<void> {
+  const { stage } = fresh;
+  if (!stage.world.knobs.resolvedTs) return;
+  const story = fresh.begunEarlier(AGE_MS);
   const isComplete = chance(random, HALF);
   await abandon(story, isComplete);
   await awaitFinish(story);
+  const ageMs = physicalOf(Timestamp((await story.now()) - story.startVersion));
+  const isPatient = ageMs >= ABANDONED_MS || !handedOver(stage.world).has(story.startVersion);
+  expect(stage, CHECK, isPatient, `sees its commit of ${story.first} decided after ${ageMs} ms`);
   await story.expectStored([story.first, story.last], isComplete);
 }
 

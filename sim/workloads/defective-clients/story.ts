@@ -2,6 +2,7 @@
  * The transaction of a story. Its keys are new, and `first` and `last` lie in different regions.
  */
 import { type Key, keyToBytes } from "../../../engine/base/bytes.ts";
+import { composeTimestamp } from "../../../engine/base/timestamp.ts";
 import { ClientError } from "../../../client/core/errors.ts";
 import type { Traits } from "../../../engine/protocol/clients.ts";
 import {
@@ -35,6 +36,12 @@ export class Story {
     this.last = `c/${name}` as Key;
     this.other = `c/${name}/other` as Key;
     this.startVersion = startVersion;
+  }
+
+  /** The same story, with a start timestamp that is `ms` older. */
+  begunEarlier(ms: number): Story {
+    const name = this.first.slice("a/".length);
+    return new Story(this.stage, name, this.startVersion - composeTimestamp(ms, 0));
   }
 
   now(): Promise<bigint> {

@@ -12,10 +12,11 @@ import { asynchronous } from "../async-client.ts";
 import { attempt, type Caller, splitAt } from "../calls.ts";
 import { lockAudit } from "../contenders.ts";
 import type { Counts, WorkloadDefinition } from "../definition.ts";
+import { runFinisher } from "../finisher.ts";
 import { libraryOf, TIMEOUT, withCalls } from "../library.ts";
 import type { Stage } from "./clients.ts";
 import { CORRECT_STORIES } from "./correct.ts";
-import { FINISHING_STORIES, racingRollback, runFinisher, unmetCommit } from "./finishing.ts";
+import { FINISHING_STORIES, racingRollback, unmetCommit } from "./finishing.ts";
 import { KEYS, Scans } from "./scans.ts";
 import { type Stories, Story } from "./story.ts";
 import { STORIES } from "./transactions.ts";
@@ -38,7 +39,7 @@ export const DEFECTIVE_CLIENTS: WorkloadDefinition<Counts<"defectiveClients">> =
   count: ({ defectiveClients = 0 }) => defectiveClients,
   client: asynchronous(async (context, ports, operate) => {
     const stage = stageOf(context, ports);
-    if (context.index === 0) runFinisher(stage);
+    if (context.index === 0) runFinisher(stage.world, ports);
     const next = ROLES[context.index % ROLES.length]!(stage);
     await operate(context.thinkUs, async (random) => {
       await attempt(context, ...next(random), "refused");

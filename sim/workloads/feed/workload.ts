@@ -12,6 +12,7 @@ import type { Client, World } from "../../kernel/world.ts";
 import { chance } from "../../base/random.ts";
 import { asyncClient } from "../async-client.ts";
 import { failureOf, libraryOf } from "../library.ts";
+import { runFinisher } from "../finisher.ts";
 import { withGrants } from "./grants.ts";
 import { GRANTED_PREFIXES, Watcher } from "./watcher.ts";
 import { feedWriter } from "./writer.ts";
@@ -42,6 +43,7 @@ function watchingClient({ world, node, name, workload }: ClientContext<Params>):
   const live = async (ports: Ports): Promise<void> => {
     const checked = withPdListener(ports, (call) => steps.onPdCall(call)).transport;
     const keyspace = watchedKeyspace(world);
+    if (hasGrants) runFinisher(world, ports);
     const transport = hasGrants ? withGrants(checked, GRANTED_PREFIXES, keyspace.id) : checked;
     const library = libraryOf(world, { ...ports, transport }, keyspace.name);
     const txn = new TxnClient(library.cluster, new Watches(library.cluster, budgetBytes));

@@ -162,8 +162,8 @@ export const APPLICATION_BUGS: readonly PlantedBug[] = [
     "N33",
     "a pessimistic rollback without keys reaches beyond the user's grants",
     "engine/access/keys",
-    'if (method !== "KvResolveLock" && method !== "KVPessimisticRollback")',
-    'if (method !== "KvResolveLock")',
+    '(method === "KvResolveLock" || method === "KVPessimisticRollback")',
+    'method === "KvResolveLock"',
   ),
   bugsOf("docs/design/raft.md#hibernation", "transitions")(
     "N34",

@@ -27,6 +27,25 @@ export const PERMISSION_BUGS: readonly PlantedBug[] = [
         find: "const allowed = limits.map(rangeOf);",
         replace: "const allowed = limits.slice(0, 0).map(rangeOf);",
       },
+      {
+        file: "engine/access/keys.ts",
+        find: "asReader(rights, { ...request, ranges: onWire(granted) })",
+        replace: "{ ...request, ranges: onWire(granted) }",
+      },
+    ],
+    scenarios: ["permissions"],
+  },
+  {
+    id: "Z03",
+    name: "a user who may only read a key names the outcome of its lock",
+    source: "Rutile 0.15.0",
+    tier: 1,
+    edits: [
+      {
+        file: "engine/mvcc/command/readers.ts",
+        find: "if (wished.released.length > 0) return { ...withheld, isUndecided: true };",
+        replace: "if (wished.released.length > 0) return wished;",
+      },
     ],
     scenarios: ["permissions"],
   },

@@ -135,8 +135,8 @@ export const PROTECTION_BUGS: readonly PlantedBug[] = [
     "J27",
     "a store does not finish an expired asynchronous commit that a client asks about",
     "engine/store/scheduler/protections",
-    'turn.effects.push({ type: "finish_commit", lock: unfinished });',
-    "",
+    "of unfinished)",
+    "of unfinished.slice(0, 0))",
   ),
   bug(
     "J28",
@@ -144,6 +144,13 @@ export const PROTECTION_BUGS: readonly PlantedBug[] = [
     "engine/store/resolved-ts/rounds",
     "of progress.abandoned)",
     "of progress.abandoned.slice(0, 0))",
+  ),
+  bug(
+    "J38",
+    "a store decides an expired asynchronous commit whose client may still be at work",
+    "engine/store/resolved-ts/rounds",
+    "physicalOf(turn.resolver.ts) - ABANDONED_MS",
+    "physicalOf(turn.resolver.ts) - ABANDONED_MS / 6",
   ),
   bug(
     "J29",
