@@ -38,6 +38,19 @@ export interface LeaderPorts {
 /** Undefined if no leader answered. The call may have been carried out. */
 type Done = (reply: PdReply | undefined) => void;
 
+/** A call that its member has not answered yet. */
+interface Attempt {
+  readonly leader: string;
+  readonly sentMs: number;
+  readonly repeat: () => void;
+}
+
+/**
+ * While a call stays unanswered, the other members are asked at this interval whether one of them
+ * leads. A member without power is silent, and a region's new leader commits
+ * nothing in one phase until it has a timestamp.
+ */
+const SUSPECT_MS = 250;
 const ATTEMPT_TIMEOUT_MS = 3000;
 const CALL_TIMEOUT_MS = 5000;
 const RETRY_MS = 100;
@@ -52,6 +65,9 @@ export class LeaderClient {
   #foreign: string | undefined;
   /** The calls that wait for the lookup in progress. */
   readonly #waiting: ((leader: string | undefined) => void)[] = [];
+  /** Oldest first. Region heartbeats are not among them, because most get no answer. */
+  readonly #unanswered = new Set<Attempt>();
+  #isWatching = false;
   #refreshAtMs = 0;
   #logged: string | undefined = "";
   #closed = false;
@@ -92,7 +108,11 @@ export class LeaderClient {
       const leftMs = deadlineMs - ports.nowMs();
       if (leader === undefined || leftMs <= 0) return retry();
       const timeoutMs = isHeartbeat ? CALL_TIMEOUT_MS : Math.min(ATTEMPT_TIMEOUT_MS, leftMs);
+      const repeat = (): void => this.#attempt(call, deadlineMs, done);
+      const attempt = { leader, sentMs: ports.nowMs(), repeat };
+      if (!isHeartbeat) this.#unanswered.add(attempt);
       ports.call(leader, call, timeoutMs, (answer) => {
+        if (!isHeartbeat && !this.#unanswered.delete(attempt)) return;
         if (answer.ok) return done(answer.reply);
         if (mayBeWrongNode(answer.message)) ports.reconnect?.(leader);
         if (mayHaveMoved(answer)) {
@@ -108,7 +128,35 @@ export class LeaderClient {
         });
         done(undefined);
       });
+      this.#watch();
     });
+  }
+
+  /** One timer serves all calls, and runs only while some are unanswered. */
+  #watch(): void {
+    if (this.#isWatching || this.#closed || this.#unanswered.size === 0) return;
+    this.#isWatching = true;
+    this.#ports.after(SUSPECT_MS, () => {
+      const [oldest] = this.#unanswered;
+      if (oldest !== undefined && this.#ports.nowMs() - oldest.sentMs >= SUSPECT_MS / 2)
+        this.#lookBeyond(oldest.leader);
+      this.#isWatching = false;
+      this.#watch();
+    });
+  }
+
+  /** Only a member's word about itself counts, because a follower may name a former leader. */
+  #lookBeyond(suspect: string): void {
+    for (const endpoint of this.#closed ? [] : this.#members.endpoints()) {
+      if (endpoint === suspect) continue;
+      this.#getMembers(endpoint, (lookup) => {
+        if (lookup.type !== "leader" || lookup.leader !== endpoint) return;
+        const stranded = [...this.#unanswered].filter(({ leader }) => leader === suspect);
+        if (stranded.length === 0) return;
+        this.#found(endpoint, new Map([[endpoint, lookup]]));
+        for (const attempt of stranded) if (this.#unanswered.delete(attempt)) attempt.repeat();
+      });
+    }
   }
 
   /** Asks all members at once, as some may be down. The first that names a leader decides. */
