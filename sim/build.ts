@@ -16,7 +16,7 @@ import type {
   World,
 } from "./kernel/world.ts";
 import type { Scenario } from "./runs/scenario.ts";
-import { type Line, traceOf } from "./base/trace/trace.ts";
+import { type OnLine, traceOf } from "./base/trace/trace.ts";
 import { type Inserts, insertsOf } from "./workloads/inserts.ts";
 import { type Clock, clockOf } from "./clock/clock.ts";
 import { ownKnobs } from "./cluster/changeable-settings.ts";
@@ -53,12 +53,13 @@ import { on } from "./kernel/run-state.ts";
 import { REQUEST_SENT } from "./kernel/events.ts";
 import { drawRequestPath } from "./cluster/service/request-path.ts";
 import { withDrawnVariant } from "./runs/variants.ts";
+import { proberNames } from "./cluster/deployment.ts";
 import { deploy } from "./runs/deployment/servers.ts";
 import { TIMED_CHECKS } from "./runs/deployment/scenario.ts";
 
 export interface Options {
   /** Told each line of the story as it comes. */
-  readonly onLine: ((line: Line) => void) | undefined;
+  readonly onLine: OnLine | undefined;
   /** Called when nothing more happens, and the checks of what was seen begin. */
   readonly onChecks: (() => void) | undefined;
   /** Gets every request and stream message that a node sends to a server. */
@@ -127,7 +128,7 @@ export function build(written: Scenario, seed: string, drain: Drain, options: Op
       : { ...drawn, stores: deployment.stores.length, members: deployment.members.length };
   const scenario = withDrawnLength(decisions, featured);
   const profile = drawProfile(decisions, scenario);
-  const probers = deployment === undefined ? 0 : 1;
+  const probers = deployment === undefined ? 0 : proberNames(deployment).length;
   const nodes = knobs.stores + knobs.members + clientCount(scenario) + options.guests + probers;
   const ignored = [...(options.ignoredChecks ?? []), ...(deployment ? TIMED_CHECKS : [])];
   const stores: StoreMachine[] = [];

@@ -93,6 +93,8 @@ export interface RunResult {
   /** Keys whose history could not be decided within the budget. */
   readonly undecided: number;
   readonly recording: Recording | undefined;
+  /** The time that the report calls 0. */
+  readonly originUs: number;
   /** Measured only in a deployment. */
   readonly downtime?: Downtime;
 }
@@ -169,7 +171,7 @@ async function runPhases(
     (driver ?? disaster) === undefined &&
     !restores;
   const finishLoss = mayLoseMachine ? planMachineLoss(world, scenario.safetyMs * 1000) : undefined;
-  const progress = await runSafetyPhase(world, scenario, options.untilUs);
+  const progress = await runSafetyPhase(world, scenario, options.untilUs, { driver });
   if (!isOver(world)) await finishLoss?.();
   if (!isOver(world))
     await loseMachineAfterRepair(world, finishLoss !== undefined, scenario.livenessMs);
@@ -252,6 +254,7 @@ function resultOf(
     novelty: noveltyOf(world),
     undecided,
     recording: world.trace.recording,
+    originUs: world.trace.originUs,
   };
 }
 

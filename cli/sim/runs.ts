@@ -54,10 +54,11 @@ const CAMPAIGN = [...TIME, "dir", "shard"];
 function declare(program: Command, names: readonly string[]): Command {
   addOverrides(program)
     .argument(
-      "[scenario]",
-      `a built-in scenario, a .mjs or .json file, or "${ALL}" (if none: the default batch, and with a time limit the others too)`,
-      (text) => {
-        if (text === ALL || names.includes(text) || isScenarioFile(text)) return text;
+      "[scenarios...]",
+      `built-in scenarios, .mjs or .json files, or "${ALL}" (if none: the default batch, and with a time limit the others too)`,
+      (text, earlier: readonly string[] | undefined) => {
+        if (text === ALL || names.includes(text) || isScenarioFile(text))
+          return [...(earlier ?? []), text];
         throw new InvalidArgumentError(
           `Expected a .mjs or .json file, or a built-in scenario; ${LIST}.`,
         );
@@ -109,7 +110,9 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
   const names = scenarios.filter((one) => one.runsOnlyByName !== true).map(({ name }) => name);
   const defaults = DEFAULT_BATCH.map(({ name }) => name).filter((name) => names.includes(name));
   const known = scenarios.map(({ name }) => name);
-  const run = async (name: string | undefined, flags: Flags, command: Command): Promise<number> => {
+  const run = async (named: readonly string[], flags: Flags, command: Command): Promise<number> => {
+    const name = named.includes(ALL) ? ALL : named[0];
+    const isSeveral = name === ALL || named.length > 1;
     const refuse: Refuse = (problem) => command.error(`error: ${problem}`);
     const given = (those: readonly string[]): string | undefined =>
       those.find((flag) => command.getOptionValueSource(flag) === "cli");
@@ -119,11 +122,11 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
       return refuse("--since needs --never-run");
     const timed = [...defaults, ...TIMED_ONLY.filter((one) => known.includes(one))];
     const unnamed = given(TIME) === undefined ? defaults : [...new Set([...timed, ...names])];
-    const asked = name === undefined ? unnamed : name === ALL ? names : [name];
+    const asked = name === undefined ? unnamed : name === ALL ? names : [...new Set(named)];
     const loaded = await selectScenarios(asked, flags, { scenarios, host }, command);
     const [chosen, sources] = [loaded.map((one) => one.name), loaded.map(sourceOf)];
     const one = given(ONE);
-    if (name === ALL && one !== undefined) return refuse(`--${one} needs a single scenario`);
+    if (isSeveral && one !== undefined) return refuse(`--${one} needs a single scenario`);
     if (given(CAMPAIGN) !== undefined) {
       const first = firstSeedOf(host.campaigns.build());
       const yields = Object.fromEntries(chosen.map((one, i) => [one, yieldOf(sources[i]!)]));
@@ -134,16 +137,19 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
       const campaign = { ...campaignOf(chosen, flags, first, refuse), yields, early, reserve };
       return runCampaign(campaign, hostFor(host, loaded));
     }
-    if (name === undefined || name === ALL || given(MANY) !== undefined) {
-      const batch = { ...batchOf(chosen, flags, refuse), areFiles: sources.every(isScenarioFile) };
+    if (name === undefined || isSeveral || given(MANY) !== undefined) {
+      // A deployment runs long, and without code of the user's it has no new way to differ.
+      const unrepeated = loaded.flatMap((one) => (one.deployment && !one.driver ? one.name : []));
+      const areFiles = sources.every(isScenarioFile);
+      const batch = { ...batchOf(chosen, flags, refuse), areFiles, unrepeated };
       if (flags.neverRun === undefined) return runBatch(batch, host);
       const { runWithCoverage } = await import("./coverage/never-run.ts");
       return runWithCoverage(batch, flags.neverRun, flags.since, host);
     }
     return runOne(oneOf(formatReference(name, flags), flags), loaded, host);
   };
-  declare(program, known).action(async (name: string | undefined, flags: Flags, command: Command) =>
-    end(await run(name, flags, command)),
+  declare(program, known).action(async (named: readonly string[], flags: Flags, command: Command) =>
+    end(await run(named, flags, command)),
   );
 }
 

@@ -12,5 +12,5 @@ export default defineScenario({
   steps: [{ type: "remove-store", target: "store 2", at: "10s" }],
   // Each seed picks another moment of the removal.
   faults: [{ type: "power-loss", target: "zone b", at: ["10s", "15s"], for: "forever" }],
-  bounds: { writesUnavailable: "10s", lostQuorums: 0 },
+  bounds: { writesUnavailable: "10s", lostQuorums: 0, survives: { start: "zone" } },
 });

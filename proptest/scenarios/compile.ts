@@ -12,7 +12,8 @@ import {
   readObject,
   readString,
 } from "../../sim/frontends/custom/fields.ts";
-import { readFaults } from "../../sim/frontends/custom/read-faults.ts";
+import { checkDuration, defaultDurationMs } from "../../sim/frontends/custom/duration.ts";
+import { checkIntervals, readFaults } from "../../sim/frontends/custom/read-faults.ts";
 import type { Scenario } from "../../sim/runs/scenario.ts";
 import { Guard } from "../guard.ts";
 import { Review } from "../report/review.ts";
@@ -55,7 +56,7 @@ export function compileScenario(
     name = "custom",
     summary = "a custom scenario",
     cluster = {},
-    duration = "20s",
+    duration,
     faults = [],
   } = fields;
   const shape = readObject("cluster", cluster, [
@@ -65,8 +66,7 @@ export function compileScenario(
     ...DEPLOYMENT_FIELDS,
   ]);
   const settings = readChoice("settings", fields["settings"] ?? "usual", ["usual", "drawn"]);
-  const durationMs = readDuration("duration", duration);
-  const plan = readDeployment(fields, shape, durationMs);
+  const plan = readDeployment(fields, shape);
   const stores =
     plan?.stores.length ?? readInteger("cluster.stores", shape["stores"] ?? 3, 1, MAX_STORES);
   const members =
@@ -78,25 +78,28 @@ export function compileScenario(
       : readInteger("cluster.replicas", shape["replicas"], 1, stores);
   const { clients, ...load } = readWorkload(fields);
   const nodes = { store: stores, pd: members, client: clients };
+  const hasCustomClients = load.driver !== undefined;
+  const planned = readFaults(faults, { nodes, hasCustomClients, topology: plan });
+  const durationMs =
+    duration === undefined
+      ? defaultDurationMs(planned.faultRules, plan)
+      : readDuration("duration", duration);
+  checkDuration("duration", durationMs, planned.faultRules, plan?.steps ?? []);
+  checkIntervals(faults, planned.faultRules, durationMs);
   return {
     name: readString("name", name),
     summary: readString("summary", summary),
     cluster: { stores: [stores], members: [members], replicas: [replicas] },
     ...load,
     plugins: readPlugins(fields["plugins"] ?? {}),
-    ...readFaults(faults, {
-      nodes,
-      durationMs,
-      hasCustomClients: load.driver !== undefined,
-      topology: plan,
-    }),
+    ...planned,
     network: settings === "usual" ? "calm" : "any",
     safetyMs: durationMs,
     livenessMs: readDuration("recovery", fields["recovery"] ?? (plan ? "10m" : "60s")),
     settings,
     extreme: [],
     knobs: USER_KNOBS,
-    ...(plan && { plan }),
+    ...(plan && { plan, awaitsSteps: duration === undefined }),
   };
 }
 

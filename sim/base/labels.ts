@@ -39,6 +39,10 @@ const LABELS: ReadonlyMap<string, string> = new Map([
   ["rot", "bit flip"],
   ["log_rot", "log corruption"],
   ["stray_write", "misdirected write"],
+  ["take_down", "power loss or crash"],
+  ["operator_step", "operator's step"],
+  ["cut_zones", "cut link"],
+  ["slow_zones", "slow link"],
 ]);
 
 const OPERATIONS: ReadonlyMap<string, string> = new Map([

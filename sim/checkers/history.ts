@@ -104,13 +104,24 @@ export function countOutcome(
 
 /** Checks every key's history. Keys whose search was given up are counted, not guessed at. */
 export function checkHistories(world: World): { readonly undecided: number } {
+  const { originUs } = world.trace;
+  const sinceOrigin = (one: Record): Record => ({
+    ...one,
+    startUs: one.startUs - originUs,
+    endUs: one.endUs - originUs,
+  });
   let undecided = 0;
   for (const [key, records] of historyOf(world).keys) {
     const history = records.filter(({ refused }) => !refused);
     const verdict = checkKey(history);
     if (verdict.type === "violated") {
       const operations = verdict.core.map(operationOf);
-      violated(world, "linearizability", explain(key, verdict.core), { operations });
+      violated(
+        world,
+        "linearizability",
+        explain(key, (verdict.core as readonly Record[]).map(sinceOrigin)),
+        { operations },
+      );
       break;
     }
     if (verdict.type === "undecided") undecided += 1;

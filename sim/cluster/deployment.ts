@@ -3,6 +3,7 @@ import type { PlacementConfig } from "../../engine/placement/config.ts";
 import type { Bundle } from "../../engine/placement/policy/rules.ts";
 import type { StoreSettings } from "../../engine/store/defaults.ts";
 import type { StoreConfig } from "../../engine/store/types.ts";
+import { PROBER } from "../kernel/names.ts";
 import { type PerRun, perRun } from "../kernel/run-state.ts";
 import type { Machine, World } from "../kernel/world.ts";
 import { goneServers, type LeftOut } from "./left-out.ts";
@@ -16,6 +17,8 @@ export interface Server {
   readonly labels: StoreConfig["labels"];
   /** Set for a store that starts only when a step adds it. */
   readonly isSpare?: true;
+  /** Set for a member whose zone has one. */
+  readonly leaderPriority?: number;
 }
 
 export interface Topology {
@@ -23,7 +26,8 @@ export interface Topology {
   readonly members: readonly Server[];
   /** The round trip between two different zones, by `zonePair`. */
   readonly roundTripsMs: ReadonlyMap<string, number>;
-  readonly clientZone: string | undefined;
+  /** The zones to which the clients are dealt in turn. It is empty in a cluster without zones. */
+  readonly clientZones: readonly string[];
   /** The number of regions at the start. */
   readonly regions: number;
 }
@@ -47,9 +51,13 @@ export type Step<Rules = readonly Bundle[]> = {
 export const TIME_BOUNDS = ["writesUnavailable", "readsUnavailable", "redundancyReduced"] as const;
 export type TimeBound = (typeof TIME_BOUNDS)[number];
 export const COUNT_BOUNDS = ["lostQuorums", "failedSteps"] as const;
+type CountBound = (typeof COUNT_BOUNDS)[number];
 
 /** Times are in milliseconds. */
-export type Bounds = Readonly<Partial<Record<TimeBound | (typeof COUNT_BOUNDS)[number], number>>>;
+export interface Bounds extends Readonly<Partial<Record<TimeBound | CountBound, number>>> {
+  /** `node`, or a label such as `zone`: the cluster must then survive the loss of any one. */
+  readonly survives?: { readonly start?: string; readonly end?: string };
+}
 
 export interface Deployment extends Topology {
   readonly store: StoreSettings;
@@ -80,6 +88,20 @@ export const targetsOf = ({ name, host, zone }: Server): readonly string[] => [
 /** The names of the servers of a target such as `zone b`, `host b-1` or `store 2`. */
 export const namesAt = (topology: Topology, target: string): readonly string[] =>
   serversOf(topology).flatMap((one) => (targetsOf(one).includes(target) ? one.name : []));
+
+/** Each zone with clients has a prober. */
+export const proberNames = ({ clientZones }: Topology): readonly string[] =>
+  clientZones.length > 1 ? clientZones.map((zone) => `${PROBER}-${zone}`) : [PROBER];
+
+/** The zone of a node. The checker and the auditor are with the first client. */
+export function zoneOf(topology: Topology, name: string): string | undefined {
+  const { clientZones } = topology;
+  const server = serversOf(topology).find((one) => one.name === name);
+  if (server !== undefined) return server.zone;
+  const number = Number(/^client(\d+)$/.exec(name)?.[1] ?? 1);
+  const prober = proberNames(topology).indexOf(name);
+  return clientZones[prober >= 0 ? prober : (number - 1) % clientZones.length];
+}
 
 /** Why each server is out of the cluster: it is lost for good, removed, or not yet added. */
 export const absences: PerRun<Map<Machine, "lost" | "removed" | "spare">> = perRun(() => new Map());

@@ -26,12 +26,19 @@ export interface FaultTiming {
   readonly steady?: boolean;
 }
 
+/** An event that a scenario file can ask for. */
+export interface Holdable {
+  /** The fault is in effect for its whole time, whatever else happens (`held-faults.ts`). */
+  readonly held?: boolean;
+}
+
 /** A fault as a scenario lists it: a type and parameters. */
 interface Spec {
   readonly type: string;
 }
 
-export type FieldKind = "text" | "optional text" | "number" | "flag" | "list" | "any";
+export type FieldKind =
+  "text" | "optional text" | "number" | "flag" | "optional flag" | "list" | "any";
 
 /** All fields of an event. A flag that an older schedule lacks is false. */
 type Fields<Event> = {

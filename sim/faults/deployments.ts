@@ -1,12 +1,11 @@
 /** What only a deployment has: the loss of a host or zone, and the steps of its operator. */
 import { absences, retire } from "../cluster/deployment.ts";
 import { machineCalled } from "../cluster/targets.ts";
-import { crash, startLater } from "../kernel/machines/process.ts";
-import { emit, eventType, type EventType, perRun } from "../kernel/run-state.ts";
-import type { Machine } from "../kernel/world.ts";
+import { emit, eventType, type EventType } from "../kernel/run-state.ts";
 import { cut, mend } from "../network/network.ts";
 import { bothWays } from "../network/topology.ts";
 import { lasting, type TimedFault } from "./definition.ts";
+import { holdDown } from "./held-faults.ts";
 
 export interface TakeDown {
   readonly type: "take_down";
@@ -24,9 +23,6 @@ export interface OperatorStep {
   readonly text: string;
 }
 
-/** If two faults overlap, a server stays down until the later one ends. */
-const downUntilUs = perRun(() => new Map<Machine, number>());
-
 /**
  * A killed process refuses connections. A machine without power is silent, so that its callers
  * notice the loss only by their timeouts.
@@ -36,22 +32,18 @@ export const TAKE_DOWN: TimedFault<never, TakeDown> = {
   events: { take_down: { place: "text", machines: "list", power: "flag", forever: "flag" } },
   draw: () => undefined,
   inject(world, { machines, power, forever }, lastsUs) {
-    const struck = machines
-      .flatMap((name) => machineCalled(world, name) ?? [])
-      .filter((machine) => !absences(world).has(machine));
+    const struck = machines.flatMap((name) => machineCalled(world, name) ?? []);
     if (struck.length === 0) return undefined;
-    const { network, timeUs } = world;
+    const { network } = world;
     const everyone = Array.from({ length: network.size }, (_, node) => node);
     const links = bothWays(power ? struck.map(({ node }) => node) : [], everyone);
     cut(network, links);
     for (const machine of struck) {
-      crash(world, machine, power ? "power" : "process");
-      // Cancels the pending start of a server that was down already.
+      holdDown(world, machine, power ? "power" : "process", lastsUs);
+      if (!forever || absences(world).get(machine) === "removed") continue;
+      // Cancels the pending start.
       machine.incarnation += 1;
-      const untilUs = Math.max(timeUs + lastsUs, downUntilUs(world).get(machine) ?? 0);
-      downUntilUs(world).set(machine, untilUs);
-      if (forever) retire(world, machine, "lost");
-      else startLater(world, machine, untilUs - timeUs);
+      retire(world, machine, "lost");
     }
     return { end: forever ? undefined : () => mend(network, links) };
   },

@@ -9,14 +9,15 @@ import type { Machine } from "../kernel/world.ts";
 import { unreachable } from "../../engine/base/assert.ts";
 import { between, chance, pick } from "../base/random.ts";
 import { machineCalled } from "../cluster/targets.ts";
-import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+import { holdDisk } from "./held-faults.ts";
+import { type Holdable, type InjectedFault, type TimedFault, lasting } from "./definition.ts";
 import { seconds } from "../base/trace/trace.ts";
 
 /** The target: a random server each time, or always the first store. */
 export type Disks = "any" | "one";
 
 export type DiskFaultEvent = { readonly machine: string } & (
-  | { readonly type: "slow_disk"; readonly times: number }
+  | ({ readonly type: "slow_disk"; readonly times: number } & Holdable)
   | { readonly type: "sticking_disk"; readonly stuckUs: number; readonly percent: number }
   | { readonly type: "hung_disk"; readonly hangs: "reads" | "writes" | "reads and writes" }
   /** The next sync fails, and no other. */
@@ -24,7 +25,7 @@ export type DiskFaultEvent = { readonly machine: string } & (
   | { readonly type: "failing_disk"; readonly percent: number }
   /** There is no room, whatever is asked for, in so many of a hundred operations. */
   | { readonly type: "refusing_disk"; readonly percent: number }
-  | { readonly type: "full_disk"; readonly roomBytes: number }
+  | ({ readonly type: "full_disk"; readonly roomBytes: number } & Holdable)
 );
 
 type DiskSpec =
@@ -37,13 +38,13 @@ type DiskSpec =
 export const DISK: TimedFault<DiskSpec, DiskFaultEvent> = {
   types: ["slow_disk", "sticking_disk", "hung_disk", "failing_disk", "full_disk"],
   events: {
-    slow_disk: { machine: "text", times: "number" },
+    slow_disk: { machine: "text", times: "number", held: "optional flag" },
     sticking_disk: { machine: "text", stuckUs: "number", percent: "number" },
     hung_disk: { machine: "text", hangs: "text" },
     failing_sync: { machine: "text" },
     failing_disk: { machine: "text", percent: "number" },
     refusing_disk: { machine: "text", percent: "number" },
-    full_disk: { machine: "text", roomBytes: "number" },
+    full_disk: { machine: "text", roomBytes: "number", held: "optional flag" },
   },
   draw(world, random, fault) {
     const machine = (fault.of === "one" ? world.stores[0] : pick(random, world.servers))?.name;
@@ -77,9 +78,11 @@ export const DISK: TimedFault<DiskSpec, DiskFaultEvent> = {
     const machine = machineCalled(world, faultEvent.machine);
     if (machine === undefined) return undefined;
     const { disk } = machine;
+    const limit = ({ held }: Holdable, change: Partial<DiskModel>): InjectedFault =>
+      held === true ? holdDisk(world, machine, change, lastsUs) : changeDisk(machine, change);
     switch (faultEvent.type) {
       case "slow_disk":
-        return changeDisk(machine, { slowdown: faultEvent.times });
+        return limit(faultEvent, { slowdown: faultEvent.times });
       case "sticking_disk":
         return changeDisk(machine, {
           sticking: faultEvent.percent / 100,
@@ -100,7 +103,7 @@ export const DISK: TimedFault<DiskSpec, DiskFaultEvent> = {
       case "refusing_disk":
         return changeDisk(machine, { spaceFailure: faultEvent.percent / 100 });
       case "full_disk":
-        return changeDisk(machine, { capacityBytes: disk.usedBytes + faultEvent.roomBytes });
+        return limit(faultEvent, { capacityBytes: disk.usedBytes + faultEvent.roomBytes });
       default:
         return unreachable(faultEvent);
     }

@@ -6,9 +6,10 @@ import { between, chance, pick } from "../base/random.ts";
 import { later } from "../cluster/later.ts";
 import { machineCalled, machinesOf, type Among } from "../cluster/targets.ts";
 import { seconds } from "../base/trace/trace.ts";
-import { type InjectedFault, type TimedFault, lasting } from "./definition.ts";
+import { holdDown, holdPause } from "./held-faults.ts";
+import { type Holdable, type InjectedFault, type TimedFault, lasting } from "./definition.ts";
 
-export interface Crash {
+export interface Crash extends Holdable {
   readonly type: "crash";
   readonly machine: string;
   /** Whether what was not synced may be lost. */
@@ -21,7 +22,7 @@ interface Blackout {
   readonly starts: readonly { readonly machine: string; readonly afterUs: number }[];
 }
 
-export interface Pause {
+export interface Pause extends Holdable {
   readonly type: "pause";
   readonly machine: string;
 }
@@ -34,14 +35,15 @@ interface CrashSpec {
 
 export const CRASH: TimedFault<CrashSpec, Crash> = {
   types: ["crash"],
-  events: { crash: { machine: "text", power: "flag" } },
+  events: { crash: { machine: "text", power: "flag", held: "optional flag" } },
   draw(world, random, { of, power }) {
     const lossy = power === "always" || (power === "sometimes" && chance(random, 500_000));
     const candidates = machinesOf(world, of).filter(isAlive);
     if (candidates.length === 0) return undefined;
     return { type: "crash", machine: pick(random, candidates).name, power: lossy };
   },
-  inject: crashOne,
+  inject: (world, event, lastsUs) =>
+    event.held === true ? holdCrash(world, event, lastsUs) : crashOne(world, event, lastsUs),
   describe: (event, lastsUs) =>
     `${event.machine} ${event.power ? "loses power" : "crashes"} ${lasting(lastsUs)}`,
 };
@@ -100,14 +102,15 @@ interface PauseSpec {
 
 export const PAUSE: TimedFault<PauseSpec, Pause> = {
   types: ["pause"],
-  events: { pause: { machine: "text" } },
+  events: { pause: { machine: "text", held: "optional flag" } },
   draw(world, random, { of }) {
     const candidates = machinesOf(world, of).filter(({ status }) => status === "up");
     if (candidates.length === 0) return undefined;
     return { type: "pause", machine: pick(random, candidates).name };
   },
-  inject(world, faultEvent) {
+  inject(world, faultEvent, lastsUs) {
     const machine = machineCalled(world, faultEvent.machine);
+    if (faultEvent.held === true) return machine && holdPause(world, machine, lastsUs);
     if (machine?.status !== "up") return undefined;
     pause(machine);
     const { incarnation } = machine;
@@ -118,6 +121,13 @@ export const PAUSE: TimedFault<PauseSpec, Pause> = {
   },
   describe: (event, lastsUs) => `${event.machine} is paused ${lasting(lastsUs)}`,
 };
+
+function holdCrash(world: World, event: Crash, lastsUs: number): InjectedFault | undefined {
+  const machine = machineCalled(world, event.machine);
+  if (machine === undefined) return undefined;
+  holdDown(world, machine, event.power ? "power" : "process", lastsUs);
+  return { end: undefined };
+}
 
 function crashOne(
   world: World,

@@ -40,3 +40,4 @@ export { TRAP } from "./traps.ts";
 export { TRIGGERED } from "./triggered.ts";
 export { UPGRADE } from "./upgrade.ts";
 export { WIPE } from "./wipes.ts";
+export { ZONE_LINK } from "./zone-links.ts";

@@ -81,11 +81,11 @@ async function settle(world: World): Promise<void> {
 
 /** Each type of event mixes its number, its node and what it carries into the trace. */
 function dispatch(world: World, event: WorldEvent): void {
-  const { hash } = world.trace;
+  const { hash, hashesPayloads } = world.trace;
   switch (event.type) {
     case "message": {
       mix(hash, (event.to << 4) | 1);
-      mixValue(hash, event.payload);
+      if (hashesPayloads) mixValue(hash, event.payload);
       const machine = world.servers[event.to];
       if (machine !== undefined) receive(world, event.from, machine, event.payload, event.levels);
       break;
@@ -112,13 +112,13 @@ function dispatch(world: World, event: WorldEvent): void {
     case "request":
       mix(hash, (event.call.to.node << 4) | 6);
       mix(hash, event.call.id);
-      mixValue(hash, event.call.request);
+      if (hashesPayloads) mixValue(hash, event.call.request);
       serve(world, event.call.to, event.call);
       break;
     case "answer":
       mix(hash, (event.call.from << 4) | 7);
       mix(hash, event.call.id);
-      mixValue(hash, event.outcome);
+      if (hashesPayloads) mixValue(hash, event.outcome);
       if (!isPostponed(world, event, clientOf(event.call.owner)))
         answered(world, event.call, event.outcome);
       break;

@@ -7,6 +7,8 @@ export const AUDITOR = "auditor";
 /** The client that measures the downtime of a deployment. No fault pauses it. */
 export const PROBER = "prober";
 
+export const isProber = (name: string): boolean => name.startsWith(PROBER);
+
 /** The last node number belongs to the auditor. */
 export function nameOf(
   { servers, clients }: Pick<World, "servers" | "clients">,

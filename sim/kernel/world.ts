@@ -183,6 +183,8 @@ export interface StoreMachine extends Process {
   };
   /** Undefined before the first start. */
   pdClient?: LeaderClient | undefined;
+  /** Replaces the simulator's limit on one call to PD. */
+  pdAttemptUs?: number;
   /** The replicas after the last step, kept while the store is down. */
   readonly seen: Map<number, Replica>;
   seenReplicas: unknown;

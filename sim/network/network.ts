@@ -8,7 +8,7 @@ import { assert } from "../../engine/base/assert.ts";
 import { clear, freshDelivery } from "./delivery.ts";
 import { nextDelivery } from "./lanes.ts";
 import type { NetworkProfile } from "../base/decisions/schedule.ts";
-import type { Hold, Lanes, Network, Packet } from "./state.ts";
+import type { Hold, Lag, Lanes, Network, Packet } from "./state.ts";
 
 /** Calm enough for every promise about progress: what the network is in the liveness phase. */
 export const CALM: NetworkProfile = {
@@ -19,6 +19,9 @@ export const CALM: NetworkProfile = {
   bytesPerMs: 0,
 };
 
+/** Linux's shortest timeout for a retransmission, which doubles with each further loss. */
+export const FIRST_RETRANSMISSION_MS = 200;
+
 export const networkOf = (size: number, profile: NetworkProfile, lanes: Lanes): Network => ({
   profile,
   size,
@@ -28,6 +31,7 @@ export const networkOf = (size: number, profile: NetworkProfile, lanes: Lanes): 
   distances: new Float64Array(size * size),
   arrivals: new Float64Array(size * size),
   busy: new Float64Array(size * size),
+  lags: [],
   holds: [],
   heldUntilUs: 0,
   delivery: freshDelivery(),
@@ -72,6 +76,8 @@ function arrival(
   }
   let arrives =
     Math.max(leaves, network.clogs[link] as number) + delayUs + (network.distances[link] as number);
+  for (const { links, drawUs } of network.lags)
+    if (links.has(link)) arrives += drawUs(network.distances[link] as number);
   if (profile.ordered) {
     arrives = Math.max(arrives, network.arrivals[link] as number);
     network.arrivals[link] = arrives;
@@ -111,12 +117,24 @@ export function addHold(network: Network, hold: Hold): () => void {
   return () => void (network.holds = network.holds.filter((other) => other !== hold));
 }
 
-/** Ends every fault: no cut, clog, hold, loss or duplication is left, only `profile`. */
+/** Returns the function that ends the lag. */
+export function addLag(
+  network: Network,
+  links: readonly Link[],
+  drawUs: Lag["drawUs"],
+): () => void {
+  const lag = { links: new Set(links.map(([from, to]) => from * network.size + to)), drawUs };
+  network.lags = [...network.lags, lag];
+  return () => void (network.lags = network.lags.filter((other) => other !== lag));
+}
+
+/** Ends every fault: no cut, clog, lag, hold, loss or duplication is left, only `profile`. */
 export function healNetwork(network: Network, profile: NetworkProfile): void {
   network.profile = profile;
   network.cuts.fill(0);
   network.clogs.fill(0);
   network.busy.fill(0);
+  network.lags = [];
   network.holds = [];
 }
 

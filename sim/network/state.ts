@@ -29,6 +29,7 @@ export interface Network {
   /** When the latest ordered message of each link arrives, and when the link has sent it. */
   readonly arrivals: Float64Array;
   readonly busy: Float64Array;
+  lags: readonly Lag[];
   holds: readonly Hold[];
   /** When the last message arrives that was held back. */
   heldUntilUs: number;
@@ -63,6 +64,13 @@ export interface Lanes {
   readonly nameOf: (node: number) => string;
   readonly types: Readonly<Record<Family, Map<string, MessageType>>>;
   readonly random: QuickRandom;
+}
+
+/** A fault that delays each message of some links, and so all that follow it. */
+export interface Lag {
+  readonly links: ReadonlySet<number>;
+  /** Draws the delay of one message on a link with this entry of `distances`. */
+  readonly drawUs: (distanceUs: number) => number;
 }
 
 export interface Hold {

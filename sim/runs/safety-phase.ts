@@ -9,17 +9,21 @@
 import { isDrawn, seededDraws, settle } from "../base/decisions/decisions.ts";
 import type { World } from "../kernel/world.ts";
 import { chance, pick } from "../base/random.ts";
-import type { Scenario } from "./scenario.ts";
+import type { Scenario, WorkloadDriver } from "./scenario.ts";
 import { narrateNow } from "../base/trace/trace.ts";
 import { runUntil } from "../kernel/loop.ts";
 import { faultLimits } from "../cluster/fault-limits.ts";
 import { historyOf } from "../checkers/history.ts";
+import { clientState } from "../cluster/client-state.ts";
+import { type FaultCount, faultCounts, heldUntilUs, judgeFaults } from "./scripted-faults.ts";
 
 export interface Progress {
   /** Operations on data that succeeded before the faults ended. */
   readonly succeeded: number;
   readonly extended: boolean;
   readonly stalled: boolean;
+  /** For each object among the `faults` of a scenario file. */
+  readonly faultCounts?: readonly FaultCount[];
 }
 
 const SECOND_US = 1_000_000;
@@ -37,29 +41,47 @@ const POLL_US = 100_000;
 /** The setting in which a schedule records how much later (or earlier) the phase ended. */
 const EXTENSION = "extensionUs";
 
+/** What a kind of scenario adds to the phase. */
+export interface PhaseOptions {
+  readonly driver?: WorkloadDriver | undefined;
+  /** Runs on after the scenario's time, at most until `limitUs`. */
+  readonly overtime?: (limitUs: number) => Promise<void>;
+}
+
 /** Ends the whole run at `untilUs` if that comes first. */
 export async function runSafetyPhase(
   world: World,
   scenario: Scenario,
   untilUs: number = Infinity,
+  { driver, overtime }: PhaseOptions = {},
 ): Promise<Progress> {
   const { decisions } = world;
   const endUs =
     world.timeUs + scenario.safetyMs * 1000 + settle<number>(decisions, EXTENSION, 0, 0);
   const limitUs = Math.min(decisions.schedule.safetyUs ?? Infinity, untilUs);
   const wanted = wantedOperations(world, scenario);
-  if (wanted === 0 || !hasDrawnFaults(world, scenario))
-    await runUntil(world, Math.min(endUs, limitUs));
-  else {
-    await runAdaptively(world, scenario, wanted, endUs, limitUs);
-    const isMoved = world.timeUs > endUs || (world.timeUs < endUs && isRunning(world, limitUs));
-    if (isMoved && decisions.decisionLog !== undefined)
-      decisions.decisionLog.settings[EXTENSION] = world.timeUs - endUs;
-  }
+  const { skippedUs } = clientState(world);
+  const isAdaptive = wanted > 0 && hasDrawnFaults(world, scenario);
+  if (isAdaptive) await runAdaptively(world, scenario, wanted, endUs, limitUs);
+  else await runUntil(world, Math.min(endUs, limitUs));
+  // A fault that has waited for its target ends later than planned.
+  while (isRunning(world, limitUs) && world.timeUs < heldUntilUs(world))
+    await runUntil(world, Math.min(heldUntilUs(world), limitUs));
+  const isMoved = world.timeUs > endUs || (world.timeUs < endUs && isRunning(world, limitUs));
+  if (isMoved && decisions.decisionLog !== undefined)
+    decisions.decisionLog.settings[EXTENSION] = world.timeUs - endUs;
+  const extended = isAdaptive && world.timeUs > endUs;
+  if (isRunning(world, limitUs)) await overtime?.(limitUs);
   const { succeeded } = historyOf(world);
-  const stalled = isRunning(world, limitUs) && succeeded < wanted;
+  // No client runs in the time that a deployment skips.
+  const ranMs = scenario.safetyMs - (clientState(world).skippedUs - skippedUs) / 1000;
+  const isSlow = succeeded < Math.min(wanted, Math.floor(ranMs / scenario.workload.thinkMs / 10));
+  const stalled = isRunning(world, limitUs) && (driver?.isStalled() ?? isSlow);
+  if (isRunning(world, limitUs)) judgeFaults(world);
+  // After a failure, the faults that are still to come have not missed.
+  const counts = isRunning(world, limitUs) ? faultCounts(world, world.timeUs) : [];
   if (world.timeUs >= untilUs) world.phase = "over";
-  return { succeeded, extended: world.timeUs > endUs, stalled };
+  return { succeeded, extended, stalled, ...(counts.length > 0 && { faultCounts: counts }) };
 }
 
 async function runAdaptively(

@@ -86,6 +86,8 @@ export interface Scenario {
   readonly encrypted?: boolean;
   /** Faults with a chosen time or target. */
   readonly faultRules?: readonly FaultRule[];
+  /** A deployment without a duration runs on while its steps do. */
+  readonly awaitsSteps?: boolean;
   /** An operator's own cluster, whose downtime is measured (`deployment/`). */
   readonly deployment?: Deployment;
   /** Replaces `name` in the random seed, so that a file's path does not change what seeds do. */
@@ -131,6 +133,8 @@ export interface WorkloadDriver {
   drain(): Promise<void>;
   /** Runs the setup and starts the clients. */
   start(world: World): Promise<void>;
+  /** Whether the operations so far have had next to no answers. */
+  isStalled(): boolean;
   /** Ends the faults, waits for recovery and runs the final checks. */
   finish(withinMs: number): Promise<void>;
   close(): void;

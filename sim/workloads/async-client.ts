@@ -38,13 +38,11 @@ import { reached } from "../cluster/coverage-points.ts";
 import { clientState } from "../cluster/client-state.ts";
 import { publishedOf } from "../checkers/published-state.ts";
 import { CONNECT_FAILED, CONNECT_FAILS_MS, Connections } from "../kernel/connections.ts";
-import { PROBER } from "../kernel/names.ts";
-import { areConnected } from "../network/network.ts";
+import { isProber } from "../kernel/names.ts";
+import { areConnected, FIRST_RETRANSMISSION_MS } from "../network/network.ts";
 
 /** A connection on which nothing has come for so long is given up, whatever the caller allows. */
 const SILENCE_MS = 1500;
-/** Linux's shortest timeout for a retransmission. */
-const FIRST_RETRANSMISSION_MS = 200;
 
 /** Real timers take no longer delay. */
 const LONGEST_MS = 2 ** 31 - 1;
@@ -118,7 +116,7 @@ export function asyncClient(
       if (!sent.over) serviceOf(world).path?.abort(sent);
       settle(calls, tag, { type: "lost" });
     };
-    if (name === PROBER) void retransmit(to, tag, giveUp);
+    if (isProber(name)) void retransmit(to, tag, giveUp);
     return unlessAborted(signal, answering, giveUp);
   };
 
@@ -228,7 +226,8 @@ export function asyncClient(
     leader: 0,
     start() {
       world.needsDrain = true;
-      live(batchingTimestamps(ports), operate).catch((error: unknown) => {
+      // Each probe stands for a lone call, so it must not wait for the timestamps of the others.
+      live(isProber(name) ? ports : batchingTimestamps(ports), operate).catch((error: unknown) => {
         if (error instanceof Error && isFromChecker(error)) return failSimulator(world, error);
         const { message, stack } = error instanceof Error ? error : new Error(String(error));
         violated(world, "assertions", `${name} threw: ${message}`, { nodes: [name] }, stack);

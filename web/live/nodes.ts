@@ -86,7 +86,7 @@ function cardOf(live: Live, name: string, node: number): Widget {
   const refresh = (now: Now): void => {
     state = serverAt(now.timeline, node, now.atUs);
     root.dataset["status"] = state.status;
-    setText(status, STATUS_SIGNS[state.status]);
+    setText(status, STATUS_SIGNS[state.status] ?? state.status);
     const isDown = state.status === "down";
     const known = state.members.map(memberText).join(", ");
     const text = known === "" ? "no replica" : state.status === "up" ? known : `was ${known}`;
@@ -105,12 +105,12 @@ function cardOf(live: Live, name: string, node: number): Widget {
   return { root, refresh };
 }
 
-const STATUS_SIGNS = {
+const STATUS_SIGNS: Partial<Record<string, string>> = {
   up: "● up",
   paused: "‖ paused",
   down: "✕ down",
   broken: "⚠ broken",
-} as const;
+};
 
 function memberText({ group, role, term, commit, applied, lease }: Member): string {
   const what = role === "leader" && lease ? "leader, lease" : role.replace("_", "-");

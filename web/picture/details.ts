@@ -141,6 +141,9 @@ export function stateOf(scene: Scene, node: number, timeUs: number): Node[] {
   }
   const { status, offsetUs, members } = serverAt(timeline, node, timeUs);
   const rows: Fact[] = [
+    ...(one.host === undefined
+      ? []
+      : [["host", one.host + (one.zone === undefined ? "" : ` in zone ${one.zone}`)] as const]),
     ["process", status],
     ["wall clock", offsetUs === 0 ? "right" : offText(offsetUs)],
   ];

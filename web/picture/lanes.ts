@@ -35,8 +35,11 @@ export function layoutOf(scene: Scene, view: View, width: number, height: number
   const { nodes } = scene.timeline;
   const shown = [...nodes.keys()].filter((node) => !view.idle.has(node));
   const processes = shown.filter((node) => nodes[node]?.isApplication === true);
-  const order = [...processes, ...shown.filter((node) => !processes.includes(node))];
-  const serverHalf = (processes.length > 0 ? SMALL_SERVER_HEIGHT : SERVER_HEIGHT) / 2;
+  const others = shown.filter((node) => !processes.includes(node));
+  const isRehearsal = scene.timeline.rehearsal !== undefined;
+  const order = [...processes, ...(isRehearsal ? byPlace(nodes, others) : others)];
+  const serverHalf =
+    (processes.length > 0 || isRehearsal ? SMALL_SERVER_HEIGHT : SERVER_HEIGHT) / 2;
   /** What is above the line of messages has room for the bands; what is below it has not. */
   const halves = nodes.map(({ kind, isApplication }, node): Halves => {
     if (view.idle.has(node) || isApplication === true) return [0, 0];
@@ -44,7 +47,10 @@ export function layoutOf(scene: Scene, view: View, width: number, height: number
     const bands = linesOf(scene, view, node) * BAND_HEIGHT + 2 * BAND_MARGIN;
     return [Math.max(serverHalf, bands), serverHalf];
   });
-  const half = Math.max(APPLICATION_HEIGHT, (1.1 * heightOf(halves)) / processes.length) / 2;
+  const half =
+    (isRehearsal
+      ? APPLICATION_HEIGHT
+      : Math.max(APPLICATION_HEIGHT, (1.1 * heightOf(halves)) / processes.length)) / 2;
   for (const node of processes) halves[node] = [half, half];
   const room = height - HEAD_HEIGHT - FOOT_HEIGHT;
   const stretch = Math.max(0.72, Math.min(2.2, room / Math.max(1, heightOf(halves))));
@@ -62,6 +68,16 @@ export function layoutOf(scene: Scene, view: View, width: number, height: number
   }
   view.scroll = Math.max(0, Math.min(view.scroll, total - room));
   return { width, height, order, top, high, middle, total };
+}
+
+/** The clients, and then the servers by zone and host. */
+function byPlace(nodes: Scene["timeline"]["nodes"], shown: readonly number[]): readonly number[] {
+  const { client = [], server = [] } = Object.groupBy(shown, (node) =>
+    nodes[node]!.kind === "client" ? "client" : "server",
+  );
+  const zones = [...Map.groupBy(server, (node) => nodes[node]!.zone).values()];
+  const hosts = zones.flatMap((own) => [...Map.groupBy(own, (node) => nodes[node]!.host).values()]);
+  return [...client, ...hosts.flat()];
 }
 
 type Halves = readonly [above: number, below: number];

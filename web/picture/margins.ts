@@ -10,16 +10,19 @@ export function paintLabels({ context, pen, scene, view, layout }: Painting): vo
   context.beginPath();
   context.rect(0, HEAD_HEIGHT, LABEL_WIDTH, layout.height - HEAD_HEIGHT - FOOT_HEIGHT);
   context.clip();
-  scene.timeline.nodes.forEach(({ name, kind, isApplication }, node) => {
+  scene.timeline.nodes.forEach(({ name, kind, isApplication, zone, host }, node) => {
     if (view.idle.has(node)) return;
     const chosen = view.choice?.type === "moment" && view.choice.node === node;
     context.fillStyle = chosen || view.node === node ? pen.select : pen.text;
     context.font = kind === "client" && isApplication !== true ? pen.normal : pen.bold;
-    context.fillText(name, 8, lineY(layout, view, node) + 4);
-    if (!scene.astray.has(node)) return;
+    const place = [zone && `zone ${zone}`, host].filter((part) => part !== undefined).join(", ");
+    const y = lineY(layout, view, node) + (place === "" ? 4 : -2);
+    context.fillText(name, 8, y);
     context.font = pen.small;
     context.fillStyle = pen.soft;
-    context.fillText("clock", 8, clockBox(layout, view, node)[0] + 3);
+    if (place !== "") context.fillText(shortened(context, place, LABEL_WIDTH - 10), 8, y + 12);
+    if (!scene.astray.has(node)) return;
+    if (place === "") context.fillText("clock", 8, clockBox(layout, view, node)[0] + 3);
   });
   context.restore();
   context.fillStyle = pen.line;
@@ -118,6 +121,12 @@ export function paintFoot(painting: Painting): void {
     context.fillStyle = pen.bad;
     context.fillRect(LABEL_WIDTH + i * width, y + FOOT_HEIGHT - badly, width, badly);
   }
+  context.fillStyle = pen.line;
+  for (const { beginUs, endUs } of timeline.rehearsal?.skipped ?? [])
+    context.fillRect(x(beginUs), y + FOOT_HEIGHT / 2, x(endUs) - x(beginUs), 2);
+  context.fillStyle = pen.bad;
+  for (const { beginUs, endUs } of timeline.rehearsal?.outages ?? [])
+    context.fillRect(x(beginUs), y + 10, Math.max(2, x(endUs) - x(beginUs)), 4);
   context.fillStyle = pen.fault;
   for (const { timeUs } of timeline.faults) context.fillRect(x(timeUs), y + 3, 1.5, 6);
   if (timeline.violation !== undefined) {

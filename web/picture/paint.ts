@@ -5,6 +5,7 @@ import type { Bar, Scene } from "./scene.ts";
 import { ASTRAY_US, offText } from "./scene.ts";
 import { paintArrows } from "./arrows.ts";
 import { paintCommits } from "./commits.ts";
+import { paintDowntime, paintSkipped } from "./rehearsal.ts";
 import { shortened } from "./labels.ts";
 import { paintFoot, paintHead, paintLabels } from "./margins.ts";
 import {
@@ -42,12 +43,14 @@ export function paint(painting: Painting): number {
   context.beginPath();
   context.rect(LABEL_WIDTH, HEAD_HEIGHT, width, height);
   context.clip();
+  paintSkipped(painting);
   paintStatuses(painting);
   const inSight = paintArrows(painting);
   paintRoles(painting);
   paintClocks(painting);
   paintBars(painting);
   paintCommits(painting);
+  paintDowntime(painting);
   paintPast(painting);
   paintChoice(painting);
   context.restore();
@@ -67,7 +70,10 @@ function paintLanes({ context, pen, view, layout }: Painting): void {
   });
 }
 
-/** Hatches a lane: densely while the process is down, sparsely while it is paused. */
+/**
+ * Hatches a lane: densely while the process is down, sparsely while it is paused, and not at all
+ * while the plan does not want it.
+ */
 function paintStatuses({ context, pen, scene, view, layout }: Painting): void {
   for (const { node, status, beginUs, endUs } of scene.statuses) {
     if (status === "up" || endUs < view.beginUs || beginUs > view.endUs) continue;
@@ -76,7 +82,8 @@ function paintStatuses({ context, pen, scene, view, layout }: Painting): void {
     const y = topY(layout, view, node);
     const high = layout.high[node] as number;
     context.fillStyle = pen.down;
-    context.globalAlpha = status === "paused" ? 0.14 : 0.34;
+    const isPlanned = status === "removed" || status === "not added";
+    context.globalAlpha = status === "paused" || isPlanned ? 0.14 : 0.34;
     context.fillRect(x, y + 1, width, high - 2);
     context.globalAlpha = 1;
     context.save();
@@ -87,7 +94,8 @@ function paintStatuses({ context, pen, scene, view, layout }: Painting): void {
     context.lineWidth = 1;
     context.beginPath();
     const gap = status === "paused" ? 16 : 8;
-    for (let at = x - (x % gap) - high; at < x + width; at += gap) {
+    const hatchedX = isPlanned ? -Infinity : x + width;
+    for (let at = x - (x % gap) - high; at < hatchedX; at += gap) {
       if (status === "paused") {
         context.moveTo(at + high, y);
         context.lineTo(at + high, y + high);

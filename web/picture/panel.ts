@@ -4,6 +4,7 @@ import { nameOf } from "./paint.ts";
 import { detailsOf } from "./details.ts";
 import { button, element, facts } from "./element.ts";
 import { legendOf } from "./legend.ts";
+import { downtimeSection, showAround } from "./rehearsal.ts";
 import { clockText, type Scene } from "./scene.ts";
 import type { Match } from "./find.ts";
 import { ALL, type Choice, type View } from "./view.ts";
@@ -41,6 +42,10 @@ export function panelOf(scene: Scene, view: View, panelHandlers: PanelHandlers):
     "aside",
     { "aria-label": "Details, log and filters" },
     verdict(scene, view, panelHandlers),
+    ...downtimeSection(scene.timeline, (stretch) => {
+      showAround(view, scene.timeline, stretch);
+      panelHandlers.redraw();
+    }),
     details,
     story,
     legendOf(true),

@@ -8,6 +8,7 @@ import { choiceTime } from "./paint.ts";
 import { menus, panelOf } from "./panel.ts";
 import { listen } from "./pointer.ts";
 import type { Controls } from "./controls.ts";
+import { longestOutage, showAround } from "./rehearsal.ts";
 import { idleClients, sceneOf } from "./scene.ts";
 import { surfaceOf } from "./surface.ts";
 import { themeButton } from "./theme.ts";
@@ -16,6 +17,8 @@ import { addressOf, type Choice, goTo, lengthBefore, show, takeAddress, viewOf }
 export function startPage(timeline: Timeline): void {
   const scene = sceneOf(timeline);
   const view = viewOf(timeline, idleClients(scene));
+  const outage = longestOutage(timeline);
+  if (outage !== undefined) showAround(view, timeline, outage);
   takeAddress(view, timeline, location.hash.slice(1));
   const overview = overviewOf(timeline.messages, timeline.endUs);
   const surface = surfaceOf(

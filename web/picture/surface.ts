@@ -2,7 +2,7 @@
 import type { Overview } from "../../sim/runs/timeline/overview.ts";
 import { element } from "./element.ts";
 import { find, tipOf } from "./find.ts";
-import { layoutOf } from "./lanes.ts";
+import { FOOT_HEIGHT, HEAD_HEIGHT, layoutOf } from "./lanes.ts";
 import { paint, type Painting } from "./paint.ts";
 import { penOf } from "./pen.ts";
 import type { Scene } from "./scene.ts";
@@ -40,7 +40,15 @@ export function surfaceOf(
       "question mark shows all keys; the log beside it lists the same in words.",
   });
   const tip = element("div", { id: "tip", hidden: "" });
-  const root = element("main", { id: "stage" }, canvas, tip);
+  // The canvas has no scrollbar of its own, so an empty element as high as the lanes lends it one.
+  const filler = element("div", {});
+  const scrollbar = element(
+    "div",
+    { id: "scrollbar", "aria-label": "Scroll the lanes", tabindex: "-1", hidden: "" },
+    filler,
+  );
+  Object.assign(scrollbar.style, { top: `${HEAD_HEIGHT}px`, bottom: `${FOOT_HEIGHT}px` });
+  const root = element("main", { id: "stage" }, canvas, scrollbar, tip);
   const context = canvas.getContext("2d", { alpha: false });
   if (context === null) throw new Error("this browser does not support canvas");
 
@@ -65,6 +73,9 @@ export function surfaceOf(
     const now = painting();
     canvas.dataset["inSight"] = String(paint(now));
     above?.(now);
+    scrollbar.hidden = now.layout.total <= height - HEAD_HEIGHT - FOOT_HEIGHT + 1;
+    filler.style.height = `${now.layout.total}px`;
+    scrollbar.scrollTop = view.scroll;
   };
   const draw = (): void => {
     if (!scheduled) requestAnimationFrame(drawNow);
@@ -82,6 +93,11 @@ export function surfaceOf(
     tip.style.left = `${Math.max(0, Math.min(x + 14, canvas.clientWidth - tip.offsetWidth))}px`;
     tip.style.top = `${Math.max(0, Math.min(y + 14, canvas.clientHeight - tip.offsetHeight))}px`;
   };
+  scrollbar.addEventListener("scroll", () => {
+    if (Math.abs(scrollbar.scrollTop - view.scroll) < 1) return;
+    view.scroll = scrollbar.scrollTop;
+    draw();
+  });
   new ResizeObserver(draw).observe(root);
   // Hide the initial focus ring until the user moves the focus.
   addEventListener("keydown", ({ key }) => {

@@ -60,12 +60,12 @@ export async function loadDeployment(plan: DeploymentPlan, directory: string): P
   const steps = plan.steps.map((step): Step =>
     step.type === "set-rules" ? { ...step, rules: loaded.get(step)! } : step,
   );
-  const { stores, members, roundTripsMs, clientZone, regions, bounds } = plan;
+  const { stores, members, roundTripsMs, clientZones, regions, bounds } = plan;
   return {
     stores,
     members,
     roundTripsMs,
-    clientZone,
+    clientZones,
     regions,
     bounds,
     store,

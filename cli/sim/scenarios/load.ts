@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { dirname } from "node:path";
 import { importUserModule } from "../../common/user-module.ts";
 import type { Host } from "../../../sim/frontends/commands.ts";
+import { checkDuration } from "../../../sim/frontends/custom/duration.ts";
 import { readDuration } from "../../../sim/frontends/custom/fields.ts";
 import type { Scenario } from "../../../sim/runs/scenario.ts";
 import { supportedOptions } from "../../../sim/runs/supported-options.ts";
@@ -33,14 +34,13 @@ export async function loadScenario(
 /** The command line checks the range of `stores`. A saved schedule may be outside it. */
 function withOverrides(scenario: Scenario, { stores, duration }: Overrides): Scenario {
   const endMs = duration === undefined ? Infinity : readDuration("--duration", duration);
-  const late = scenario.deployment?.steps.find(({ atMs }) => atMs >= endMs);
-  if (late !== undefined)
-    throw new Error(`--duration must be over ${late.atMs / 1000}s, when "${late.text}" begins`);
+  checkDuration("--duration", endMs, scenario.faultRules ?? [], scenario.deployment?.steps ?? []);
   const overridden = (one: Scenario): Scenario => ({
     ...one,
     ...(duration !== undefined && {
       safetyMs: endMs,
       hasFixedDuration: true,
+      awaitsSteps: false,
     }),
     ...(stores !== undefined &&
       supportedOptions(one).stores !== false && { cluster: { ...one.cluster, stores: [stores] } }),

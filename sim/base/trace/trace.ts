@@ -12,14 +12,20 @@ export interface Line {
   readonly text: string;
 }
 
+export type OnLine = (line: Line, originUs?: number) => void;
+
 /** Mutable: one for each run. */
 export interface Trace {
   readonly hash: Hash;
+  /** Whether the hash covers what messages and calls carry, besides their times and nodes. */
+  hashesPayloads: boolean;
+  /** The time that a report calls 0. In a deployment, that is the end of the setup. */
+  originUs: number;
   readonly lines: Line[];
   /** Why Raft refused votes and rejected messages. Only `--verbose` shows them. */
   readonly raftLines: Line[];
   /** Told each line as it comes, where somebody watches. */
-  readonly onLine: ((line: Line) => void) | undefined;
+  readonly onLine: OnLine | undefined;
   /** The hash after each event, where two runs are to be compared. */
   readonly recording: Recording | undefined;
 }
@@ -31,8 +37,10 @@ export interface Recording {
   readonly labels: string[];
 }
 
-export const traceOf = (onLine: ((line: Line) => void) | undefined, recorded: boolean): Trace => ({
+export const traceOf = (onLine: OnLine | undefined, recorded: boolean): Trace => ({
   hash: freshHash(),
+  hashesPayloads: true,
+  originUs: 0,
   lines: [],
   raftLines: [],
   onLine,
@@ -42,7 +50,7 @@ export const traceOf = (onLine: ((line: Line) => void) | undefined, recorded: bo
 export function narrate(trace: Trace, timeUs: number, topic: Topic, text: string): void {
   const line = { timeUs, topic, text };
   trace.lines.push(line);
-  trace.onLine?.(line);
+  trace.onLine?.(line, trace.originUs);
 }
 
 /** Logs a line at the current time of `world`. */
@@ -60,6 +68,12 @@ export function close(trace: Trace, verdict: readonly unknown[], label: string):
 }
 
 export const traceText = (trace: Trace): string => hashText(trace.hash);
+
+/** The line with the time that a report gives it. */
+export const sinceOrigin = (line: Line, originUs: number): Line => ({
+  ...line,
+  timeUs: line.timeUs - originUs,
+});
 
 /** A line as it is printed. */
 export const formatLine = (line: Line): string =>

@@ -1,7 +1,7 @@
 /** Shows progress: an updating line or bar on a terminal, and occasional lines elsewhere. */
 import type { Host } from "./host.ts";
 import { replayCommand, type RunName, type Summary } from "./summary.ts";
-import { formatLine, type Line } from "../../base/trace/trace.ts";
+import { formatLine, type OnLine, sinceOrigin } from "../../base/trace/trace.ts";
 import { formatNumber } from "./table.ts";
 import { displayName } from "../../base/labels.ts";
 import { kindNote } from "../../checkers/check-kinds.ts";
@@ -19,8 +19,9 @@ export const failureText = (
   `     ${replayCommand(run)}\n`;
 
 /** Shows the latest log line of a run. Undefined without a terminal. */
-export function passingLine(host: Host): ((line: Line) => void) | undefined {
-  return host.isTerminal ? (line) => host.showProgress(formatLine(line)) : undefined;
+export function passingLine(host: Host): OnLine | undefined {
+  if (!host.isTerminal) return undefined;
+  return (line, originUs = 0) => host.showProgress(formatLine(sinceOrigin(line, originUs)));
 }
 
 /** Progress lines of a batch without a terminal. */

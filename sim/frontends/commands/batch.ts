@@ -20,7 +20,8 @@ import { featuresText } from "../batch/features.ts";
 import { featureTally } from "../batch/tally.ts";
 import type { Seeds } from "../campaign/plan.ts";
 import { kindOfCheck } from "../../checkers/check-kinds.ts";
-import { batchDowntimeText } from "../batch/downtime.ts";
+import { batchDowntimeText } from "../batch/batch-downtime.ts";
+import { faultCountsText } from "../batch/fault-counts.ts";
 
 /** Every scenario on every seed. */
 export interface Batch extends Seeds {
@@ -33,6 +34,8 @@ export interface Batch extends Seeds {
   readonly novelty: boolean;
   /** The scenarios test a user's code, so the engine's coverage points are not printed. */
   readonly areFiles?: boolean;
+  /** The scenarios whose runs are not done again to prove that they are deterministic. */
+  readonly unrepeated?: readonly string[];
 }
 
 /** Seed by seed over all scenarios, so that an interrupted batch has run some of each. */
@@ -86,10 +89,13 @@ export async function runBatch(
   const undecided = ordered.reduce((sum, one) => sum + one.undecided, 0);
   if (command.areFiles !== true) host.write(coverageText(coverageCountsOf(ordered)));
   host.write(undecidedText(undecided) + noveltyText(ordered));
-  const { repeated, differing } = await repeat(jobs, ordered, command.jobs, host);
+  const doubted = jobs.filter(({ scenario }) => command.unrepeated?.includes(scenario) !== true);
+  const { repeated, differing } = await repeat(doubted, ordered, command.jobs, host);
   if (repeated > 0 && differing === 0) {
     host.write(`${repeatedText(repeated)} the same, event by event\n`);
   }
+  for (const [name, runs] of Map.groupBy(ordered, ({ scenario }) => scenario))
+    host.write(faultCountsText(runs, command.scenarios.length > 1 ? `${name}: ` : ""));
   host.write(batchDowntimeText(ordered));
   let status = ordered.every(({ passed }) => passed) && differing === 0 ? 0 : 1;
   if (command.json !== undefined) {

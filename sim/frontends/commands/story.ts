@@ -9,12 +9,13 @@ import type { RunResult } from "../../run.ts";
 import type { Scenario } from "../../runs/scenario.ts";
 import { type Failure, signatureOf } from "../shrink/signature.ts";
 import { lastUndetermined, withShortSeries } from "../proptest/story.ts";
-import { formatLine, type Line } from "../../base/trace/trace.ts";
+import { formatLine, type Line, sinceOrigin } from "../../base/trace/trace.ts";
 import { skipsText, undecidedText, withheldText } from "../batch/coverage.ts";
 import { formatTable } from "../batch/table.ts";
 import { counted, displayName, operationName } from "../../base/labels.ts";
 import { featuresLine } from "../batch/features.ts";
 import { kindNote } from "../../checkers/check-kinds.ts";
+import { faultCountsText } from "../batch/fault-counts.ts";
 import { downtimeText, layoutText } from "../batch/downtime.ts";
 
 /** Commands that lead on from a run, by what they do. */
@@ -39,10 +40,11 @@ export function tellStory(scenario: Scenario, result: RunResult, verbose: boolea
     "\n",
     tellOperations(result),
     progress.stalled
-      ? `stalled: ${counted(progress.succeeded, "operation")} on data succeeded before the faults ended\n`
+      ? `stalled: ${scenario.driver === undefined ? `${counted(progress.succeeded, "operation")} on data succeeded` : "next to none of your operations got an answer"} before the faults ended\n`
       : "",
     "\n",
     tellChecks(result, verbose),
+    faultCountsText([progress]),
     downtimeText(result.downtime, verbose),
   ];
   return phrases.join("");
@@ -62,7 +64,11 @@ export function withOperations(
 }
 
 function tellEvents(result: RunResult, verbose: boolean): string {
-  const { lines, raftLines } = result;
+  const [all, raftLines] = [result.lines, result.raftLines].map((some) =>
+    some.map((line) => sinceOrigin(line, result.originUs)),
+  ) as [Line[], Line[]];
+  // The elections of a deployment's setup are no news.
+  const lines = all.filter(({ timeUs, topic }) => verbose || timeUs >= 0 || topic !== "leader");
   const shown = verbose
     ? [...lines, ...raftLines].sort((a, b) => a.timeUs - b.timeUs)
     : shortened(withShortSeries(lines.map(formatLine)));
@@ -107,14 +113,17 @@ export const describeExemptions = ({ exemptions }: RunResult): string =>
   exemptions.map((exemption) => `\nexpected unavailability: ${exemption}\n`).join("");
 
 /** What went wrong and what to type next, or nothing. */
-export function tellViolation({ violation }: Pick<RunResult, "violation">, next: Next): string {
+export function tellViolation(
+  { violation, originUs = 0 }: Pick<RunResult, "violation"> & { readonly originUs?: number },
+  next: Next,
+): string {
   if (violation === undefined) return "";
   const detail = violation.detail === undefined ? "" : `\n${violation.detail}\n`;
   const commands = Object.entries(next).map(
     ([name, command]) => `${`${name}:`.padEnd(8)}${command}\n`,
   );
   return (
-    `\n${displayName(violation.check)} is violated at ${(violation.timeUs / 1_000_000).toFixed(6)}s of virtual time:\n` +
+    `\n${displayName(violation.check)} is violated at ${((violation.timeUs - originUs) / 1_000_000).toFixed(6)}s of virtual time:\n` +
     `${violation.text}${kindNote(violation.check)}\n${detail}\n${commands.join("")}`
   );
 }
@@ -148,7 +157,7 @@ export function tellRepeated(
 /** The last line of a run. */
 export function verdictLine(result: RunResult, wallSeconds: number): string {
   const verdict = result.violation === undefined ? "PASS" : "FAIL";
-  const virtual = (result.virtualUs / 1_000_000).toFixed(1);
+  const virtual = ((result.virtualUs - result.originUs) / 1_000_000).toFixed(1);
   const excused = result.exemptions.length > 0 ? ` excused=${result.exemptions.length}` : "";
   return (
     `${verdict}${excused} seed=${result.seed} trace=${result.trace} events=${result.events} ` +

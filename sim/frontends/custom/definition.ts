@@ -25,7 +25,9 @@ export type FaultTarget =
 
 /** A scripted fault starts once, `at` a time. A random fault repeats, `every` so often. */
 export type FaultDefinition = FaultKind & {
-  /** A list affects all its nodes at once. Default: `"store"`. */
+  /**
+   * A list affects all its nodes at once, and names the two zones of a link. Default: `"store"`.
+   */
   readonly target?: FaultTarget | readonly FaultTarget[] | undefined;
   /** Probability, from 0 to 1, that each occurrence happens. Default: 1. */
   readonly probability?: number | undefined;
@@ -36,7 +38,7 @@ export type FaultDefinition = FaultKind & {
 
 type FaultKind =
   | {
-      readonly type: "crash" | "power-loss" | "pause" | "partition" | "full-disk";
+      readonly type: "crash" | "power-loss" | "pause" | "partition" | "full-disk" | "cut-link";
       /** `"forever"` needs a deployment, as the targets `host` and `zone` do. */
       readonly for?: DurationRange | "forever" | undefined;
     }
@@ -44,6 +46,14 @@ type FaultKind =
       readonly type: "slow-disk";
       readonly for?: DurationRange | "forever" | undefined;
       readonly factor?: number | undefined;
+    }
+  | {
+      readonly type: "slow-link";
+      readonly for?: DurationRange | "forever" | undefined;
+      /** What a round trip takes more. */
+      readonly delay?: Duration | undefined;
+      /** The share of packets that are lost and sent again, from 0 to 0.5. */
+      readonly loss?: number | undefined;
     }
   | { readonly type: "clock-jump"; readonly by: Duration };
 
@@ -96,6 +106,12 @@ interface Site extends Servers {
     | undefined;
 }
 
+interface Zone extends Site {
+  readonly labels?: Labels | undefined;
+  /** As `rutile ctl member leader-priority`, for the zone's members. Default: 0. */
+  readonly leaderPriority?: number | undefined;
+}
+
 /** The path of a file for `rutile ctl rule set`, or the content of such a file. */
 type Rules = string | object;
 
@@ -106,13 +122,12 @@ type Rules = string | object;
 export interface ClusterDefinition extends Site {
   readonly replicas?: number | undefined;
   /** By name. A zone has one store and one member by default. */
-  readonly zones?:
-    Readonly<Record<string, Site & { readonly labels?: Labels | undefined }>> | undefined;
+  readonly zones?: Readonly<Record<string, Zone>> | undefined;
   /** Between any two zones, or for each pair, as in `{ a: { b: "2ms" } }`. */
   readonly roundTrips?:
     Duration | Readonly<Record<string, Readonly<Record<string, Duration>>>> | undefined;
-  /** The zone whose round trips the clients have. Default: the first. */
-  readonly clientZone?: string | undefined;
+  /** The zone of the clients, or the zones to which they are dealt in turn. Default: the first. */
+  readonly clientZone?: string | readonly string[] | undefined;
   /** Default: two for each store. */
   readonly regions?: number | undefined;
   /** The TOML files of all stores, and of all members. */
@@ -166,11 +181,18 @@ export interface ScenarioDefinition<State = undefined> {
         readonly readsUnavailable?: Duration | undefined;
         readonly redundancyReduced?: Duration | undefined;
         readonly lostQuorums?: number | undefined;
+        /**
+         * The cluster must survive the loss of any `"node"`, `"host"` or `"zone"`, at both times.
+         */
+        readonly survives?:
+          | string
+          | { readonly start?: string | undefined; readonly end?: string | undefined }
+          | undefined;
         /** How many steps may be refused or stay unfinished. Default: 0. */
         readonly failedSteps?: number | undefined;
       }
     | undefined;
-  /** How long clients and faults run. Default: `"20s"`. */
+  /** How long clients and faults run. Default: `"20s"`, or as long as the faults and steps need. */
   readonly duration?: Duration | undefined;
   /**
    * How long the cluster may take to recover afterwards. Default: `"60s"`, or `"10m"` in a

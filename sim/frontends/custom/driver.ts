@@ -23,6 +23,7 @@ import type { Watch } from "../proptest/simulation.ts";
 import { activeRecorder } from "../../runs/timeline/recorder.ts";
 import { narrateNow } from "../../base/trace/trace.ts";
 import { countOutcome } from "../../checkers/history.ts";
+import { Answers } from "./answers.ts";
 import type { ScenarioFunction } from "./definition.ts";
 import { absentServers } from "../../cluster/deployment.ts";
 import { clientState } from "../../cluster/client-state.ts";
@@ -81,6 +82,7 @@ export class ProgramDriver implements WorkloadDriver {
   readonly #guard: DeterminismGuard;
   readonly #explainer: Explainer;
   readonly #active = new Set<ActiveCall>();
+  readonly #answers = new Answers();
   #run: { readonly world: World; readonly checker: SimulatedProcess } | undefined;
   #state: unknown;
 
@@ -109,10 +111,15 @@ export class ProgramDriver implements WorkloadDriver {
     if (isOver(world)) return;
     world.network.profile = profile;
     narrateNow(world, "phase", "setup is complete; clients and faults start");
+    this.#answers.watch(world);
     for (let place = 1; place <= this.#program.clients; place++) void this.#runClient(place, 1, 0);
     for (const invariant of this.#program.invariants) {
       if (invariant.everyMs !== undefined) void this.#poll(checker, invariant, invariant.everyMs);
     }
+  }
+
+  isStalled(): boolean {
+    return this.#answers.areTooFew;
   }
 
   async finish(withinMs: number): Promise<void> {
@@ -207,10 +214,12 @@ export class ProgramDriver implements WorkloadDriver {
 
   async #operate(process: SimulatedProcess, random: Random): Promise<void> {
     const { name, run } = pickNamed(random, "kind", this.#program.operations, (one) => one.name);
+    this.#answers.operations.begun += 1;
     const result = await this.#call(process, name, (context) =>
       run({ ...context, random: () => random(), below: (count) => Math.floor(random() * count) }),
     );
     countOutcome(this.#world, process.name, name, result.ok ? "ok" : outcomeOf(result.error));
+    if (result.ok) this.#answers.operations.returned += 1;
     if (result.ok || isExpected(result.error)) return;
     this.#fail("workload", process.name, `operation ${name} threw`, result.error);
   }

@@ -69,7 +69,6 @@ const STOP_WAIT_MS = 600_000;
 export function readDeployment(
   { steps, bounds, settings }: Fields,
   cluster: Fields,
-  durationMs: number,
 ): DeploymentPlan | undefined {
   const given = [steps, bounds, ...DEPLOYMENT_FIELDS.map((name) => cluster[name])];
   if (given.every((value) => value === undefined)) return undefined;
@@ -77,7 +76,7 @@ export function readDeployment(
     throw new TypeError('a deployment has its own settings; remove settings: "drawn"');
   const layout = readLayout(cluster);
   const started = layout.stores.length;
-  const planned = readSteps(steps ?? [], layout, durationMs);
+  const planned = readSteps(steps ?? [], layout);
   const topology = topologyOf(cluster, layout, started);
   for (const [i, step] of planned.entries()) {
     if (step.type === "remove-store") checkTarget(i, step, topology.stores);
@@ -96,11 +95,11 @@ export function readDeployment(
     ),
     rules: rules === undefined ? undefined : readRuleSource("cluster.rules", rules),
     steps: planned,
-    bounds: readBounds(bounds ?? {}),
+    bounds: readBounds(bounds ?? {}, topology),
   };
 }
 
-function readSteps(value: unknown, layout: Layout, durationMs: number): Step<RuleSource>[] {
+function readSteps(value: unknown, layout: Layout): Step<RuleSource>[] {
   if (!Array.isArray(value) || value.length > MAX_STEPS)
     return invalid("steps", `a list of at most ${MAX_STEPS} steps`, value);
   return value.map((one: unknown, i): Step<RuleSource> => {
@@ -108,8 +107,6 @@ function readSteps(value: unknown, layout: Layout, durationMs: number): Step<Rul
     const type = readChoice(`${path}.type`, readObject(path, one)["type"], STEP_TYPES);
     const fields = readObject(path, one, ["type", "at", ...STEP_FIELDS[type]]);
     const atMs = readDuration(`${path}.at`, fields["at"], 0);
-    if (atMs >= durationMs)
-      invalid(`${path}.at`, `less than the duration (${durationMs / 1000}s)`, fields["at"]);
     const flag = (name: string): boolean =>
       readChoice(`${path}.${name}`, fields[name] ?? false, [true, false]);
     const time = (name: string, usualMs: number): number =>
@@ -167,14 +164,31 @@ const readRuleSource = (field: string, value: unknown): RuleSource =>
     ? { field, value }
     : invalid(field, "the path of a file for `rutile ctl rule set`, or its content", value);
 
-const readBounds = (value: unknown): Bounds =>
-  Object.fromEntries(
-    Object.entries(readObject("bounds", value, [...TIME_BOUNDS, ...COUNT_BOUNDS]))
-      .filter(([, bound]) => bound !== undefined)
-      .map(([name, bound]) => [
-        name,
-        COUNT_BOUNDS.some((one) => one === name)
-          ? readInteger(`bounds.${name}`, bound, 0, 1_000_000)
-          : readDuration(`bounds.${name}`, bound, 0),
-      ]),
+function readSurvives(value: unknown, levels: readonly string[]): Bounds["survives"] {
+  const path = "bounds.survives";
+  if (!isRecord(value)) {
+    const level = readChoice(path, value, levels);
+    return { start: level, end: level };
+  }
+  return Object.fromEntries(
+    Object.entries(readObject(path, value, ["start", "end"]))
+      .filter(([, level]) => level !== undefined)
+      .map(([when, level]) => [when, readChoice(`${path}.${when}`, level, levels)]),
   );
+}
+
+function readBounds(value: unknown, { stores }: Topology): Bounds {
+  const labels = stores.flatMap((one) => one.labels.map(({ key }) => key));
+  const levels = [...new Set(["node", ...labels])].filter((key) => !key.startsWith("rutile-"));
+  const read = (name: string, bound: unknown): Bounds[keyof Bounds] => {
+    if (name === "survives") return readSurvives(bound, levels);
+    return COUNT_BOUNDS.some((one) => one === name)
+      ? readInteger(`bounds.${name}`, bound, 0, 1_000_000)
+      : readDuration(`bounds.${name}`, bound, 0);
+  };
+  return Object.fromEntries(
+    Object.entries(readObject("bounds", value, [...TIME_BOUNDS, ...COUNT_BOUNDS, "survives"]))
+      .filter(([, bound]) => bound !== undefined)
+      .map(([name, bound]) => [name, read(name, bound)]),
+  );
+}

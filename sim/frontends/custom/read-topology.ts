@@ -25,6 +25,7 @@ export interface Host {
 export interface Layout {
   /** The labels of each zone. It has no entry in a cluster without zones. */
   readonly zones: Map<string, Labels>;
+  readonly leaderPriorities: Map<string | undefined, number>;
   readonly hosts: Host[];
   readonly stores: Host[];
   readonly members: Host[];
@@ -38,7 +39,13 @@ const MAX_ROUND_TRIP_MS = 1000;
 const REGIONS_PER_STORE = 2;
 
 export function readLayout(cluster: Fields): Layout {
-  const layout: Layout = { zones: new Map(), hosts: [], stores: [], members: [] };
+  const layout: Layout = {
+    zones: new Map(),
+    leaderPriorities: new Map(),
+    hosts: [],
+    stores: [],
+    members: [],
+  };
   if (cluster["zones"] === undefined) {
     const counts = isRecord(cluster["hosts"]) ? {} : { stores: 3, members: 3 };
     readHosts("cluster", cluster, counts, undefined, layout);
@@ -48,9 +55,21 @@ export function readLayout(cluster: Fields): Layout {
       throw new TypeError(`cluster has zones, so give "${own}" for each zone instead`);
     for (const [zone, value] of Object.entries(readObject("cluster.zones", cluster["zones"]))) {
       const path = `cluster.zones.${zone}`;
-      const fields = readObject(path, value, ["stores", "members", "hosts", "labels"]);
+      const fields = readObject(path, value, [
+        "stores",
+        "members",
+        "hosts",
+        "labels",
+        "leaderPriority",
+      ]);
       checkName("cluster.zones", zone);
       layout.zones.set(zone, { zone, ...readLabels(`${path}.labels`, fields["labels"]) });
+      const { leaderPriority } = fields;
+      if (leaderPriority !== undefined)
+        layout.leaderPriorities.set(
+          zone,
+          readInteger(`${path}.leaderPriority`, leaderPriority, -(2 ** 31), 2 ** 31 - 1),
+        );
       readHosts(path, fields, { stores: 1, members: 1 }, zone, layout);
     }
   }
@@ -109,12 +128,22 @@ export function topologyOf(cluster: Fields, layout: Layout, started: number): To
       ...serverOf(`store ${i + 1}`, host, labelsOfNode(layout, i)),
       ...(i >= started && { isSpare: true }),
     })),
-    members: layout.members.map((host, i) => serverOf(`pd ${i + 1}`, host, [])),
+    members: layout.members.map((host, i) => ({
+      ...serverOf(`pd ${i + 1}`, host, []),
+      ...(layout.leaderPriorities.has(host.zone) && {
+        leaderPriority: layout.leaderPriorities.get(host.zone)!,
+      }),
+    })),
     roundTripsMs: readRoundTrips(roundTrips, zones),
-    clientZone:
-      zones.length === 0 ? undefined : readChoice("cluster.clientZone", clientZone, zones),
+    clientZones: zones.length === 0 ? [] : readClientZones(clientZone, zones),
     regions: readInteger("cluster.regions", regions, 1, MAX_REGIONS),
   };
+}
+
+function readClientZones(value: unknown, zones: readonly string[]): readonly string[] {
+  const given: readonly unknown[] = Array.isArray(value) ? value : [value];
+  if (given.length === 0) invalid("cluster.clientZone", "a zone, or a list of zones", value);
+  return [...new Set(given.map((one) => readChoice("cluster.clientZone", one, zones)))];
 }
 
 /** `hosts` names each host, or is a number of hosts to which the servers are dealt in turn. */

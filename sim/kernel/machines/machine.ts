@@ -17,7 +17,7 @@ import { sendAnswer } from "../transport.ts";
 import { isAlive, requestTurn, wake } from "../inbox.ts";
 import { finishSlice } from "./jobs.ts";
 import { isTimed } from "../timing.ts";
-import { finishWrite, refuseToStart, stopped } from "./process.ts";
+import { downUntilUs, finishWrite, refuseToStart, startLater, stopped } from "./process.ts";
 import * as placement from "./placement.ts";
 import * as store from "./store.ts";
 import { OLDEST_LEVELS, type PeerLevels } from "../../../engine/base/features.ts";
@@ -33,6 +33,8 @@ const LATE_US = 20_000;
 /** The process starts and reads its disk. */
 export function start(world: World, machine: Machine): void {
   if (machine.status !== "down") return;
+  const waitUs = (downUntilUs(world).get(machine) ?? 0) - world.timeUs;
+  if (waitUs > 0 && world.phase === "safety") return startLater(world, machine, waitUs);
   machine.status = "up";
   machine.incarnation += 1;
   machine.starts += 1;

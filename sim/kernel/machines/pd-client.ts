@@ -37,7 +37,7 @@ export function pdClientOf(world: World, machine: StoreMachine): LeaderClient {
           done(answerOf(outcome));
         });
       // The network loses single calls, which TCP would retransmit; they fail as a reset would.
-      const timeoutUs = Math.min(ATTEMPT_US, Math.ceil(timeoutMs * 1000));
+      const timeoutUs = Math.min(machine.pdAttemptUs ?? ATTEMPT_US, Math.ceil(timeoutMs * 1000));
       beginCall(world, machine.node, to, call, timeoutUs, { type: "callback", answered });
     },
     reconnect: (endpoint) => connections.reconnect(memberAt(world, endpoint)),

@@ -16,7 +16,7 @@ import { narrateNow } from "../../base/trace/trace.ts";
 import { sendAnswer } from "../transport.ts";
 import { givePlacement, giveStore, wake } from "../inbox.ts";
 import { departureUs } from "../timing.ts";
-import { emit } from "../run-state.ts";
+import { emit, type PerRun, perRun } from "../run-state.ts";
 import {
   DISK_LOST,
   EFFECT_PERFORMED,
@@ -174,6 +174,9 @@ function notifyPeers(world: World, crashed: Machine, isNotified: (peer: Machine)
     givePlacement(world, peer, { type: "unreachable", member: crashed.id });
   }
 }
+
+/** During the faults, a start of these servers waits until that time. */
+export const downUntilUs: PerRun<Map<Machine, number>> = perRun(() => new Map());
 
 /** Starts the process after `delayUs`, unless something else has started it by then. */
 export function startLater(world: World, machine: Machine, delayUs: number): void {

@@ -46,35 +46,51 @@ export function currentRegions(world: World): readonly Region[] {
   return [...current.values()].sort((a, b) => (a.startKey < b.startKey ? -1 : 1));
 }
 
-/** The placement driver first, and then `regions`. `client` is the node that must reach voters. */
+/** The placement driver first, and then `regions`. `clients` are the nodes of the probers. */
 export function healthOfGroups(
   world: World,
   regions: readonly Region[],
   rules: RuleSet,
-  client: number,
+  clients: readonly number[],
 ): readonly GroupHealth[] {
+  // Clients that are cut off with their zone take no quorum away from the other zones.
+  const problems = new Map(
+    world.servers.map((machine) => {
+      const others = world.servers.filter(
+        ({ kind, status }) => kind !== machine.kind && status === "up",
+      );
+      return [machine, problemOf(world, machine, ...clients, ...others.map(({ node }) => node))];
+    }),
+  );
   const stores = new Map<number, Machine>(world.stores.map((store) => [store.id, store]));
   const votersWith = ({ peers }: Region, half: PeerRole): readonly (Machine | undefined)[] =>
     peers
       .filter(({ role }) => role === PeerRole.Voter || role === half)
       .map(({ storeId }) => stores.get(storeId));
   return [
-    healthOf(world, 0, [world.members], world.members.length, client),
+    healthOf(world, 0, [world.members], world.members.length, problems),
     ...regions.map((region) => {
       const halves = [PeerRole.IncomingVoter, PeerRole.DemotingVoter];
       const voterSets = halves.map((half) => votersWith(region, half));
       const wanted = votersOf(itemsAt(rules.index, region.startKey));
-      return healthOf(world, region.id, voterSets, wanted, client);
+      return healthOf(world, region.id, voterSets, wanted, problems);
     }),
   ];
 }
 
-/** The text continues a sentence about the server. It is undefined if the server works. */
-export function problemOf(world: World, machine: Machine, client: number): string | undefined {
+/**
+ * The text continues a sentence about the server. It is undefined if the server works, and reaches
+ * one of `callers`.
+ */
+export function problemOf(
+  world: World,
+  machine: Machine,
+  ...callers: readonly number[]
+): string | undefined {
   const { status, node } = machine;
   if (status === "broken") return `is ${absences(world).get(machine) ?? "lost"}`;
   if (status !== "up") return `is ${status}`;
-  if (!areConnected(world.network, node, client)) return "is cut off";
+  if (!callers.some((caller) => areConnected(world.network, node, caller))) return "is cut off";
   return hasFullDisk(machine) ? "has a full disk" : undefined;
 }
 
@@ -87,18 +103,16 @@ function healthOf(
   group: number,
   voterSets: readonly (readonly (Machine | undefined)[])[],
   wanted: number,
-  client: number,
+  troubles: ReadonlyMap<Machine, string | undefined>,
 ): GroupHealth {
   const voters = [...new Set(voterSets.flat())].filter((one) => one !== undefined);
-  const running = voters.filter((one) => problemOf(world, one, client) === undefined);
+  const running = voters.filter((one) => troubles.get(one) === undefined);
   // The voters around the one that reaches the most, which could lead them.
   const connected = running
     .map((hub) => running.filter(({ node }) => areConnected(world.network, hub.node, node)))
     .reduce((most, some) => (some.length > most.length ? some : most), []);
   const failing = voters.filter((one) => !connected.includes(one));
-  const problems = failing.map(
-    (one) => `${one.name} ${problemOf(world, one, client) ?? "is cut off"}`,
-  );
+  const problems = failing.map((one) => `${one.name} ${troubles.get(one) ?? "is cut off"}`);
   return {
     group,
     wanted,

@@ -1,18 +1,25 @@
 /**
- * Measures the downtime of a deployment, and judges it by the scenario's bounds. The prober times
+ * Measures the downtime of a deployment, and judges it by the scenario's bounds. The probers time
  * calls, and the health of the groups gives the periods without redundancy or a quorum. Both look
  * again whenever a fault begins or ends, a server starts or stops, or a group changes.
  */
 import type { RuleSet } from "../../../engine/placement/policy/rules.ts";
 import { counted } from "../../base/labels.ts";
 import { checkName, passed, violated } from "../../checkers/verdict.ts";
-import { type Bounds, TIME_BOUNDS } from "../../cluster/deployment.ts";
-import { FAULT_INJECTED, FOREVER_US } from "../../faults/definition.ts";
+import {
+  type Deployment,
+  proberNames,
+  TIME_BOUNDS,
+  type TimeBound,
+} from "../../cluster/deployment.ts";
+import { FAULT_INJECTED } from "../../faults/definition.ts";
 import { EVENT_HANDLED, PLACEMENT_STEPPED, REPLICA_CHANGED } from "../../kernel/events.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { World } from "../../kernel/world.ts";
 import { rulesOf } from "../recovery-time/operator-probes.ts";
+import { Causes } from "./causes.ts";
 import {
+  type CallKind,
   type Downtime,
   FIGURE_NAMES,
   lengthMs,
@@ -20,17 +27,12 @@ import {
   type Period,
   periodText,
   timeText,
+  type Verdict,
 } from "./downtime.ts";
 import { currentRegions, type GroupHealth, healthOfGroups } from "./groups.ts";
 import { Pacer } from "./pacer.ts";
-import { Prober, type Wait } from "./prober.ts";
-
-/** A fault or a step. Mutable: the end of a step is set when it is known. */
-export interface Cause {
-  readonly text: string;
-  readonly fromUs: number;
-  toUs: number;
-}
+import { verdictOf } from "./verdict.ts";
+import { ZoneMeter } from "./zone-meter.ts";
 
 /** Mutable: the time for which some groups were impaired, over one period or several. */
 interface Impairment {
@@ -43,67 +45,95 @@ interface Impairment {
 }
 
 const NO_CAUSES: readonly string[] = ["operator_step", "pause_client", "crash_client"];
-const NAMED_CAUSES = 3;
 const NAMED_REGIONS = 4;
+/** A wait is an outage if it is longer than this and four of the longest round trips. */
+const OUTAGE_MS = 500;
 
 export class Meter {
-  readonly causes: Cause[] = [];
-  readonly startUs: number;
+  readonly causes: Causes;
+  /**
+   * When a fault or step last began or ended, a server started or stopped, or PD's leader changed.
+   */
+  upsetUs: number = -Infinity;
+  /** The same, or when a region last changed. */
+  disturbedUs: number;
   readonly #world: World;
-  readonly #bounds: Bounds;
-  readonly #prober: Prober;
-  readonly #longest: { write?: Period; read?: Period } = {};
+  readonly #deployment: Deployment;
+  readonly #zones: readonly ZoneMeter[];
+  readonly #pacer: Pacer;
   readonly #reduced: { regions?: Impairment; placement?: Impairment } = {};
   readonly #quorums: Impairment[] = [];
+  readonly #verdicts: { readonly start: Verdict; end?: Verdict };
   #rules: RuleSet;
+  #health: readonly GroupHealth[] = [];
   #lookedUs: number;
-  #disturbedUs: number;
-  /** Set if the duration has ended while nothing was in effect but faults that last forever. */
+  /** Set if the faults have ended while nothing was in effect but those that last forever. */
   #isLasting = false;
 
   /** `rules` are those in force now. */
-  constructor(world: World, bounds: Bounds, rules: RuleSet) {
+  constructor(world: World, deployment: Deployment, rules: RuleSet) {
     this.#world = world;
-    this.#bounds = bounds;
+    this.#deployment = deployment;
     this.#rules = rules;
-    this.startUs = this.#lookedUs = this.#disturbedUs = world.timeUs;
-    this.#prober = new Prober(world, (wait) => this.#noteWait(wait));
-    this.#watch(new Pacer(world, () => this.look()));
+    this.#lookedUs = this.disturbedUs = world.timeUs;
+    this.causes = new Causes(world);
+    this.#verdicts = { start: verdictOf(world, deployment, rules, []) };
+    const { clientZones, roundTripsMs } = deployment;
+    this.#zones = proberNames(deployment).map(
+      (name, i) =>
+        new ZoneMeter(world, {
+          name,
+          zone: clientZones[i],
+          isOneOfMany: clientZones.length > 1,
+          outageUs: 1000 * (OUTAGE_MS + 4 * Math.max(0, ...roundTripsMs.values())),
+          causes: this.causes,
+          onLongest: () => this.judge(false),
+        }),
+    );
+    this.#pacer = new Pacer(world, () => this.look());
+    this.#watch();
   }
 
-  /** The node from which the cluster is observed. */
+  /** The operator works in the first zone with clients. */
   get node(): number {
-    return this.#prober.node;
+    return this.#zones[0]!.prober.node;
   }
 
   /** Whether a group lacks a quorum that no end of a fault can give back. */
   get isLostForGood(): boolean {
-    return this.#quorums.some(({ groups }) => groups.some((one) => one.isLostForGood));
+    return this.#lostForGood !== undefined;
   }
 
-  /**
-   * When the cluster was last disturbed, or a probe began that still waits. While all groups have a
-   * quorum, a wait may end by any timer, so that a skip would lengthen it.
-   */
-  get activeUs(): number {
-    if (this.isWaiting && this.#quorums.every(({ groups }) => groups.length === 0))
-      return this.#world.timeUs;
-    return Math.max(this.#disturbedUs, ...[...this.#prober.waiting].map(({ fromUs }) => fromUs));
+  get lacksQuorum(): boolean {
+    return this.#quorums.some(({ groups }) => groups.length > 0);
   }
 
-  get isWaiting(): boolean {
-    return this.#prober.waiting.size > 0;
+  /** When each probe began that still waits. */
+  get waitsSinceUs(): readonly number[] {
+    return this.#zones.flatMap(({ prober }) => [...prober.waiting].map(({ fromUs }) => fromUs));
   }
 
-  get figures(): Omit<Downtime, "steps"> {
-    const { regions, placement } = this.#reduced;
+  get figures(): Omit<Downtime, "steps" | "skipped"> {
+    const { placement } = this.#reduced;
+    const lost = this.#lostForGood;
     return {
-      startMs: this.startUs / 1000,
-      writesUnavailable: this.#unavailable("write"),
-      readsUnavailable: this.#unavailable("read"),
-      redundancyReduced: regions && this.#periodOf(regions),
+      startMs: this.#world.trace.originUs / 1000,
+      ...this.#bounded,
       placementReduced: placement && this.#periodOf(placement),
-      lostQuorums: this.#quorums.map((one) => this.#periodOf(one)),
+      clients: this.#zones.map((zone) => ({
+        ...zone.figures(this.#endUs),
+        ...(lost && { writesUnavailable: lost, readsUnavailable: lost }),
+      })),
+      verdicts: this.#verdicts,
+    };
+  }
+
+  /** Returns what to call when the step ends. */
+  beginStep(text: string): () => void {
+    const end = this.causes.addStep(text);
+    return () => {
+      end();
+      this.#disturb(0);
     };
   }
 
@@ -116,8 +146,9 @@ export class Meter {
     for (const one of open) one.lastsUs += world.timeUs - this.#lookedUs;
     this.#lookedUs = world.timeUs;
     const regions = currentRegions(world);
-    this.#prober.follow(regions);
-    const health = healthOfGroups(world, regions, this.#rules, this.node);
+    for (const { prober } of this.#zones) prober.follow(regions);
+    const clients = this.#zones.map(({ prober }) => prober.node);
+    const health = (this.#health = healthOfGroups(world, regions, this.#rules, clients));
     for (const name of ["regions", "placement"] as const) {
       const groups = health.filter(
         ({ group, working, wanted }) =>
@@ -137,16 +168,20 @@ export class Meter {
 
   /**
    * Takes the last look. The recovery mends even a partition that lasts forever, so a quorum that
-   * only such faults keep away is counted as lost for good. `isWhole` is false if a schedule has
-   * shortened the duration.
+   * only such faults keep away is counted as lost for good. So is a call that has waited since
+   * `overdueUs`, which is undefined if a schedule has ended the faults early.
    */
-  end(isWhole: boolean): void {
+  end(overdueUs: number | undefined): void {
     this.look();
-    const { timeUs } = this.#world;
-    const active = this.causes.filter(({ toUs }) => toUs >= timeUs);
-    if (active.some(({ fromUs, toUs }) => toUs - fromUs !== FOREVER_US)) return;
-    this.#isLasting = isWhole;
-    if (active.length === 0) return;
+    const { hasPermanent, hasOpenStep, temporaryUntilUs } = this.causes;
+    const isSettled = this.#world.timeUs >= temporaryUntilUs;
+    const health = hasPermanent && isSettled ? this.#health : [];
+    this.#verdicts.end = verdictOf(this.#world, this.#deployment, this.#rules, health);
+    if (overdueUs !== undefined)
+      for (const zone of this.#zones) zone.noteCutShort(overdueUs, hasPermanent);
+    if (hasOpenStep || !isSettled) return;
+    this.#isLasting = overdueUs !== undefined;
+    if (!hasPermanent) return;
     for (const one of [...Object.values(this.#reduced), ...this.#quorums])
       one.groups = one.groups.map((group) => ({ ...group, isLostForGood: !group.hasQuorum }));
   }
@@ -157,10 +192,10 @@ export class Meter {
    */
   judge(isFinal: boolean): void {
     const world = this.#world;
-    const { figures } = this;
+    const [figures, { bounds }] = [this.#bounded, this.#deployment];
     const isKnown = (one: Period): boolean => isFinal || !one.isOpen || one.isForGood === true;
     for (const name of TIME_BOUNDS) {
-      const [boundMs, period] = [this.#bounds[name], figures[name]];
+      const [boundMs, period] = [bounds[name], figures[name]];
       if (boundMs === undefined || (period !== undefined && !isKnown(period))) continue;
       const isExceeded = lengthMs(period) > boundMs;
       const isUndecided = name === "redundancyReduced" && this.#isLasting && period?.isOpen;
@@ -176,7 +211,7 @@ export class Meter {
       const text = `a quorum is lost for good, ${periodText(lost)}`;
       return violated(world, checkName("lostQuorums"), text, {});
     }
-    const { lostQuorums: most } = this.#bounds;
+    const { lostQuorums: most } = bounds;
     if (most === undefined) return;
     const excess = figures.lostQuorums[most];
     if (excess === undefined) passed(world, checkName("lostQuorums"));
@@ -186,17 +221,20 @@ export class Meter {
     }
   }
 
-  #watch(pacer: Pacer): void {
-    const world = this.#world;
-    const disturb = (group?: number): void => {
-      this.#disturbedUs = world.timeUs;
-      pacer.disturb();
-      this.#prober.disturb(group);
-    };
+  /** 0 stands for PD, and so for all groups. */
+  #disturb(group: number): void {
+    this.disturbedUs = this.#world.timeUs;
+    if (group === 0) this.upsetUs = this.disturbedUs;
+    this.#pacer.disturb();
+    for (const { prober } of this.#zones) prober.disturb(group);
+  }
+
+  #watch(): void {
+    const [world, pacer] = [this.#world, this.#pacer];
+    const disturb = (group: number = 0): void => this.#disturb(group);
     on(world, FAULT_INJECTED, (_, type, text, lastsUs) => {
       // The operator adds its steps, because it knows when they end. No probe waits for a client.
-      if (!NO_CAUSES.includes(type))
-        this.causes.push({ text, fromUs: world.timeUs, toUs: world.timeUs + lastsUs });
+      if (!NO_CAUSES.includes(type)) this.causes.addFault(text, lastsUs);
       disturb();
     });
     const statuses = world.servers.map(({ status }) => status);
@@ -225,39 +263,30 @@ export class Meter {
     });
   }
 
-  #noteWait(wait: Wait): void {
-    const lastsMs = (this.#world.timeUs - wait.fromUs) / 1000;
-    let isLonger = false;
-    for (const kind of ["write", "read"] as const) {
-      if (!affects(wait, kind) || lastsMs <= (this.#longest[kind]?.lastsMs ?? 0)) continue;
-      this.#longest[kind] = this.#periodOfWait(wait);
-      isLonger = true;
-    }
-    if (isLonger) this.judge(false);
-  }
-
-  /** The longest wait so far, which may be one that goes on. */
-  #unavailable(kind: "write" | "read"): Period | undefined {
-    const lost = this.#quorums.find(({ groups }) => groups.some((one) => one.isLostForGood));
-    if (lost !== undefined) return this.#periodOf(lost);
-    const oldest = this.#prober.waiting.values().find((wait) => affects(wait, kind));
-    const open = oldest && ({ ...this.#periodOfWait(oldest), isOpen: true } as const);
-    return lengthMs(open) > lengthMs(this.#longest[kind]) ? open : this.#longest[kind];
-  }
-
-  #periodOfWait({ group, fromUs }: Wait): Period {
+  get #bounded(): Pick<Downtime, TimeBound | "lostQuorums"> {
+    const { regions } = this.#reduced;
+    const longest = (kind: CallKind): Period | undefined =>
+      this.#lostForGood ??
+      this.#zones
+        .map((zone) => zone.unavailable(kind))
+        .reduce((a, b) => (lengthMs(b) > lengthMs(a) ? b : a));
     return {
-      fromMs: (fromUs - this.startUs) / 1000,
-      lastsMs: (this.#world.timeUs - fromUs) / 1000,
-      subject: group === 0 ? "timestamps, which every transaction needs" : `region ${group}`,
-      cause: this.#causeSince(fromUs),
+      writesUnavailable: longest("commit"),
+      readsUnavailable: longest("read"),
+      redundancyReduced: regions && this.#periodOf(regions),
+      lostQuorums: this.#quorums.map((one) => this.#periodOf(one)),
     };
+  }
+
+  get #lostForGood(): Period | undefined {
+    const lost = this.#quorums.find(({ groups }) => groups.some((one) => one.isLostForGood));
+    return lost && this.#periodOf(lost);
   }
 
   #periodOf({ fromUs, lastsUs, groups, subject, cause }: Impairment): Period {
     const isOpen = groups.length > 0;
     return {
-      fromMs: (fromUs - this.startUs) / 1000,
+      fromMs: (fromUs - this.#world.trace.originUs) / 1000,
       lastsMs: (lastsUs + (isOpen ? Math.max(0, this.#endUs - this.#lookedUs) : 0)) / 1000,
       ...(isOpen && { isOpen }),
       ...(groups.some((one) => one.isLostForGood) && { isForGood: true }),
@@ -274,27 +303,10 @@ export class Meter {
   #impairment(groups: readonly GroupHealth[]): Impairment {
     const { timeUs } = this.#world;
     const impaired = groups.flatMap(({ servers }) => servers);
-    const [subject, cause] = [groupsText(groups), this.#causeSince(timeUs, impaired)];
+    const [subject, cause] = [groupsText(groups), this.causes.since(timeUs, impaired)];
     return { fromUs: timeUs, cause, subject, lastsUs: 0, groups };
   }
-
-  /**
-   * The faults and steps that were in effect at some time since `fromUs`. Of many, it names those
-   * that mention one of `servers`, and otherwise the first.
-   */
-  #causeSince(fromUs: number, servers: readonly string[] = []): string {
-    const active = this.causes.filter(({ toUs }) => toUs >= fromUs).map(({ text }) => text);
-    const mentions = (text: string): number =>
-      Number(text.match(/\b(store|pd) \d+/g)?.some((name) => servers.includes(name)) === true);
-    const chosen = active.toSorted((a, b) => mentions(b) - mentions(a)).slice(0, NAMED_CAUSES);
-    const more = active.length - chosen.length;
-    const named = (more > 0 ? chosen : active).join(", and ");
-    return more > 0 ? `${named}, and ${more} more` : named || "no fault or step was in effect";
-  }
 }
-
-const affects = ({ kind }: Wait, what: "write" | "read"): boolean =>
-  kind === what || kind === "timestamp";
 
 /** As in `PD and regions 4, 9 with 1 of 3 voters (store 1 is down, store 2 is down)`. */
 function groupsText(groups: readonly GroupHealth[]): string {

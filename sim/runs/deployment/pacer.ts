@@ -5,21 +5,23 @@
 import { later } from "../../cluster/later.ts";
 import type { World } from "../../kernel/world.ts";
 
-const MIN_PAUSE_US = 50_000;
+/** Within these limits, the pause is as long as the time since the last disturbance. */
+const MIN_PAUSE_US = 200_000;
 const MAX_PAUSE_US = 60_000_000;
-/** The pause is this fraction of the time since the last disturbance. */
-const PAUSE_SHARE = 1 / 4;
+
+/** `isFirst` after a disturbance. It must not reject. */
+type Look = (isFirst: boolean) => Promise<void> | void;
 
 export class Pacer {
   readonly #world: World;
-  readonly #look: () => Promise<void> | void;
+  readonly #look: Look;
   #disturbedUs = 0;
   /** The time of the next look. It is undefined while one is in progress, or after `stop`. */
   #dueUs: number | undefined = Infinity;
   #isStopped = false;
+  #isDisturbed = false;
 
-  /** `look` must not reject. */
-  constructor(world: World, look: () => Promise<void> | void) {
+  constructor(world: World, look: Look) {
     this.#world = world;
     this.#look = look;
     this.disturb();
@@ -28,6 +30,7 @@ export class Pacer {
   disturb(): void {
     const { timeUs } = this.#world;
     this.#disturbedUs = timeUs;
+    this.#isDisturbed = true;
     if (this.#dueUs !== undefined && this.#dueUs > timeUs) this.#plan(0);
   }
 
@@ -41,15 +44,19 @@ export class Pacer {
     later(world, pauseUs, "probe", () => {
       if (this.#dueUs !== dueUs || this.#isStopped) return;
       this.#dueUs = undefined;
-      const looking = this.#look();
+      const isFirst = this.#isDisturbed;
+      this.#isDisturbed = false;
+      const looking = this.#look(isFirst);
       if (looking === undefined) return this.#pause();
       world.needsDrain = true;
       void looking.then(() => this.#pause());
     });
   }
 
+  /** A look may have missed a disturbance that came while it was in progress. */
   #pause(): void {
-    const quietUs = Math.floor((this.#world.timeUs - this.#disturbedUs) * PAUSE_SHARE);
+    if (this.#isDisturbed) return this.#plan(0);
+    const quietUs = this.#world.timeUs - this.#disturbedUs;
     this.#plan(Math.min(Math.max(quietUs, MIN_PAUSE_US), MAX_PAUSE_US));
   }
 }

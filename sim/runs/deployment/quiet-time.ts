@@ -18,6 +18,9 @@ import { PLACEMENT_STEPPED } from "../../kernel/events.ts";
 import { on } from "../../kernel/run-state.ts";
 import type { PlacementMachine, World, WorldEvent } from "../../kernel/world.ts";
 import { electionUs } from "../recovery-time/elections.ts";
+import { type Stretch, timeText } from "./downtime.ts";
+import type { Meter } from "./meter.ts";
+import { narrateNow } from "../../base/trace/trace.ts";
 import { clientState } from "../../cluster/client-state.ts";
 
 const POLL_US = 1_000_000;
@@ -28,7 +31,7 @@ const LEAD_US = 1_000_000;
 /** A message or a write that is due later than this is held back by a fault. */
 const HELD_US = 10_000_000;
 /** These actions only repeat a look at the cluster. After a skip they run at once. */
-const POLLS: ReadonlySet<string> = new Set(["probe", "operator"]);
+const POLLS: ReadonlySet<string> = new Set(["probe", "operator", "planned_stop"]);
 
 /** Notes when PD last ran an operator. Call the result for that time. */
 export function watchScheduling(world: World): () => number {
@@ -39,26 +42,46 @@ export function watchScheduling(world: World): () => number {
   return () => activeUs;
 }
 
-/** `activeUs` returns when something last happened. No skip goes beyond `endUs`. */
+/**
+ * `scheduledUs` is the result of `watchScheduling`, and no skip goes beyond `endUs`. The result
+ * gains an entry with each skip.
+ */
 export function skipQuietTime(
   world: World,
   { store, placement }: Deployment,
-  activeUs: () => number,
-  endUs: number,
-): void {
+  meter: Meter,
+  scheduledUs: () => number,
+  endUs: () => number,
+): readonly Stretch[] {
+  const skipped: Stretch[] = [];
   const silentMs = Math.max(placement.storeDisconnectedMs, 2 * store.storeHeartbeatMs);
   const reportMs = Math.max(store.storeHeartbeatMs, store.regionHeartbeatMs);
   const quietUs = Math.max(QUIET_ELECTIONS * electionUs(world), (silentMs + 2 * reportMs) * 1000);
+  // Only a fault or step in effect starts long timers. After other changes PD needs the next
+  // reports.
+  const restUs = electionUs(world) + 2 * reportMs * 1000;
+  const isAtRest = (): boolean => {
+    // While all groups have a quorum, a timer is more likely to end a wait, which a skip would
+    // lengthen.
+    const waitsUs = meter.waitsSinceUs.map((us) => us + (meter.lacksQuorum ? 0 : 2 * quietUs));
+    const upsetUs = meter.causes.phase === "during" ? meter.upsetUs : -Infinity;
+    return (
+      world.timeUs >= Math.max(upsetUs, ...waitsUs) + quietUs &&
+      world.timeUs >= Math.max(meter.disturbedUs, scheduledUs()) + restUs
+    );
+  };
   const poll = (): void => {
     const leaders = world.members.filter(({ state }) => state?.leadership !== undefined);
-    const isQuiet = world.timeUs - activeUs() >= quietUs && !leaders.some(awaitsStoreLimit);
+    const isQuiet = isAtRest() && !leaders.some(awaitsStoreLimit);
     const limitsUs = isQuiet
-      ? [endUs, nextPlannedUs(world), ...leaders.map((one) => nextDownUs(one))]
+      ? [endUs(), nextPlannedUs(world), ...leaders.map((one) => nextDownUs(one))]
       : [0];
     const us = 1000 * Math.floor((Math.min(...limitsUs) - LEAD_US - world.timeUs) / 1000);
     if (us < POLL_US) return later(world, POLL_US, "probe", poll);
     for (const leader of leaders)
       leader.state = withLongerSilences(leader.state!, nowMs(leader) - silentMs, us / 1000);
+    skipped.push({ fromMs: (world.timeUs - world.trace.originUs) / 1000, lastsMs: us / 1000 });
+    narrateNow(world, "phase", `${timeText(us / 1000)} of quiet time are skipped`);
     skip(world, us);
     // PD needs the reports of the regions to act on a store that is now down.
     later(world, LEAD_US + 3 * reportMs * 1000, "probe", poll);
@@ -79,6 +102,7 @@ export function skipQuietTime(
     return world.timeUs + 1000 * Math.min(...leftMs);
   };
   later(world, POLL_US, "probe", poll);
+  return skipped;
 }
 
 /** Whether the event belongs to the running of servers and clients, and so waits during a skip. */
@@ -97,7 +121,8 @@ function nextPlannedUs(world: World): number {
   }, Infinity);
 }
 
-function skip(world: World, us: number): void {
+/** Lets `us` pass without any node noticing. */
+export function skip(world: World, us: number): void {
   reschedule(world.queue, (event, dueUs) => (isRoutine(world, event, dueUs) ? dueUs + us : dueUs));
   for (const { clock } of world.servers) {
     suspend(clock, world.timeUs, us);

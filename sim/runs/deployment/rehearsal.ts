@@ -3,6 +3,7 @@
  * recovery, after which the data is checked.
  */
 import { checkHistories } from "../../checkers/history.ts";
+import { checkName, passed, violated } from "../../checkers/verdict.ts";
 import { absentServers, type Deployment } from "../../cluster/deployment.ts";
 import { EVERYBODY, setLeftOut } from "../../cluster/left-out.ts";
 import { RUN_CONVERGED } from "../../cluster/phases.ts";
@@ -14,8 +15,11 @@ import { recover } from "../../liveness/phase.ts";
 import { type Progress, runSafetyPhase } from "../safety-phase.ts";
 import type { Scenario, WorkloadDriver } from "../scenario.ts";
 import type { Workloads } from "../workload-clients.ts";
-import type { Downtime } from "./downtime.ts";
+import { type Downtime, measured } from "./downtime.ts";
 import { Meter } from "./meter.ts";
+import { Overtime } from "./overtime.ts";
+import { setDistances } from "./servers.ts";
+import { judgeVerdicts } from "./verdict.ts";
 import { setUp } from "./setup.ts";
 import { judgeSteps, startSteps } from "./steps.ts";
 import { skipQuietTime, watchScheduling } from "./quiet-time.ts";
@@ -29,6 +33,9 @@ export interface Rehearsal {
 }
 
 const POLL_US = 100_000;
+const STALLED = checkName("progress of the operations");
+const STALLED_TEXT =
+  "the run is stalled: next to none of your operations got an answer, so they and the invariants have tested nothing; leave the clients some time without the faults";
 
 /** The servers must have been started. The run is broken off at `untilUs`. */
 export async function rehearse(
@@ -40,7 +47,9 @@ export async function rehearse(
 ): Promise<Rehearsal> {
   const { deployment, livenessMs } = scenario;
   const scheduledUs = watchScheduling(world);
-  const rules = await setUp(world, deployment, scheduledUs);
+  // A user's own operations may depend on the time, so their run has all of it.
+  const maySkip = driver === undefined;
+  const rules = await setUp(world, deployment, scheduledUs, maySkip);
   if (rules !== undefined && driver !== undefined) {
     setLeftOut(world, absentServers(world));
     await driver.start(world);
@@ -53,24 +62,29 @@ export async function rehearse(
       undecided: 0,
     };
   if (driver === undefined) for (const client of world.clients) client.start();
-  const meter = new Meter(world, deployment.bounds, rules);
+  world.trace.originUs = world.timeUs;
+  const meter = new Meter(world, deployment, rules);
+  setDistances(world, deployment);
   const steps = startSteps(world, deployment, meter);
   const faults = startFaults(world, scenario).filter((type) => type !== "operator_step");
-  // A user's own operations may depend on the time, so their run has all of it.
-  if (driver === undefined) {
-    const { safetyUs = Infinity } = world.decisions.schedule;
-    const endUs = Math.min(world.timeUs + scenario.safetyMs * 1000, safetyUs, untilUs ?? Infinity);
-    skipQuietTime(world, deployment, () => Math.max(meter.activeUs, scheduledUs()), endUs);
-  }
-  const progress = await runSafetyPhase(world, scenario, untilUs);
+  const { safetyUs = Infinity } = world.decisions.schedule;
+  const endUs = Math.min(world.timeUs + scenario.safetyMs * 1000, safetyUs, untilUs ?? Infinity);
+  const overtime = new Overtime(world, meter, endUs);
+  const skipped = maySkip
+    ? skipQuietTime(world, deployment, meter, scheduledUs, () => overtime.endUs)
+    : [];
+  const progress = await runSafetyPhase(world, scenario, untilUs, {
+    driver,
+    overtime: (limitUs) => overtime.run(scenario.awaitsSteps === true, limitUs),
+  });
   // Shrinking must not leave a step unfinished, or a period open, by ending the faults early.
-  const isWhole = world.decisions.schedule.safetyUs === undefined;
-  if (!isOver(world)) meter.end(isWhole);
+  const isWhole = safetyUs === Infinity;
+  if (!isOver(world)) meter.end(isWhole ? overtime.overdueUs : undefined);
   if (!isOver(world) && !meter.isLostForGood) {
     if (driver !== undefined) await driver.finish(livenessMs);
     else await recover(world, workloads.audit, livenessMs, absentServers(world), undefined);
     // An outage that the end of the faults has cut short lasts until its probe succeeds.
-    await pollUntil(world, () => !meter.isWaiting, POLL_US, livenessMs * 1000);
+    await pollUntil(world, () => meter.waitsSinceUs.length === 0, POLL_US, livenessMs * 1000);
     if (driver === undefined) {
       await workloads.finish("afterRecovery");
       await workloads.finish("afterBalance");
@@ -81,5 +95,14 @@ export async function rehearse(
   if (!isOver(world)) meter.judge(true);
   const undecided = isOver(world) || driver !== undefined ? 0 : checkHistories(world).undecided;
   if (!isOver(world)) judgeSteps(world, steps, deployment.bounds, isWhole);
-  return { faults, progress, undecided, downtime: { ...meter.figures, steps } };
+  const downtime = { ...meter.figures, steps, skipped };
+  const { start } = downtime.verdicts;
+  if (!isOver(world))
+    judgeVerdicts(world, isWhole ? downtime.verdicts : { start }, deployment.bounds);
+  if (!isOver(world) && driver !== undefined && isWhole) {
+    if (progress.stalled) violated(world, STALLED, STALLED_TEXT, {});
+    else passed(world, STALLED);
+  }
+  measured(world).downtime = downtime;
+  return { faults, progress, undecided, downtime };
 }

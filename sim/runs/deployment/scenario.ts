@@ -1,12 +1,16 @@
 /** What a deployment changes about a scenario. */
 import { watchAppliedEntries } from "../../checkers/archiving.ts";
+import type { TikvCall } from "../../../engine/protocol/services.ts";
+import { knownRawKeys, rawKeysOf } from "../../checkers/authors.ts";
+import { REQUEST_SENT } from "../../kernel/events.ts";
+import { on } from "../../kernel/run-state.ts";
+import type { World } from "../../kernel/world.ts";
 import { watchFinalReplicas } from "../../checkers/convergence.ts";
 import { watchRedundancy } from "../../checkers/durability/redundancy.ts";
 import { watchFailures } from "../../checkers/failures.ts";
 import { watchRaftGroups } from "../../checkers/groups.ts";
 import { watchMembers } from "../../checkers/members.ts";
 import { watchMerges } from "../../checkers/merges.ts";
-import { watchPublishedValues } from "../../checkers/published/observe.ts";
 import { watchPastReads } from "../../checkers/reads.ts";
 import { watchRecords } from "../../checkers/record-audit.ts";
 import { watchReplicaData } from "../../checkers/replicas.ts";
@@ -28,7 +32,7 @@ const CHECKERS: Scenario["checkers"] & {} = [
   watchAppliedEntries,
   watchPastReads,
   watchRecords,
-  watchPublishedValues,
+  watchRawKeys,
   watchRedundancy,
 ];
 
@@ -37,6 +41,13 @@ const CHECKERS: Scenario["checkers"] & {} = [
  * one zone and clocks that never stand still, and a deployment has its own bounds instead.
  */
 export const TIMED_CHECKS: readonly CheckName[] = [checkName("specification"), "heartbeats"];
+
+/** The probes are transactions, so their records lie beside the keys of a raw workload. */
+function watchRawKeys(world: World): void {
+  on(world, REQUEST_SENT, (_, request) => {
+    for (const key of rawKeysOf(request as TikvCall)) knownRawKeys(world).add(key);
+  });
+}
 
 export function withDeployment(scenario: Scenario, deployment: Deployment): Scenario {
   const { stores, members, store, placement } = deployment;
@@ -51,6 +62,7 @@ export function withDeployment(scenario: Scenario, deployment: Deployment): Scen
     knobs: {
       ...scenario.knobs,
       productionTimers: true,
+      byReference: true,
       tickMs: store.tickMs,
       electionMs: Math.max(store.region.raft.electionMs, placement.raft.electionMs),
     },

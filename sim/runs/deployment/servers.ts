@@ -6,9 +6,10 @@ import {
   type Deployment,
   deploymentOf,
   retire,
-  serversOf,
+  zoneOf,
   zonePair,
 } from "../../cluster/deployment.ts";
+import { nameOf } from "../../kernel/names.ts";
 import type { World } from "../../kernel/world.ts";
 
 /** A store writes its reserve to the disk, which the simulator holds in memory. */
@@ -24,14 +25,20 @@ export function deploy(world: World, deployment: Deployment): void {
   for (const [i, machine] of world.stores.entries()) {
     machine.config = storeConfig(deployment, i, machine.config);
     machine.skipsTicks = true;
+    machine.pdAttemptUs = SILENCE_MS * 1000;
     if (deployment.stores[i]!.isSpare) retire(world, machine, "spare");
   }
   for (const machine of world.members) machine.config = memberConfig(deployment, machine.config);
+  world.trace.hashesPayloads = false;
+  setDistances(world, deployment);
+}
+
+/** Gives each link the round trip between its zones. Call it again once clients have joined. */
+export function setDistances(world: World, deployment: Deployment): void {
   const { size, distances } = world.network;
-  const servers = serversOf(deployment);
-  const zoneOf = (node: number): string => servers[node]?.zone ?? deployment.clientZone ?? "";
+  const zones = Array.from({ length: size }, (_, node) => zoneOf(deployment, nameOf(world, node)));
   for (let link = 0; link < size * size; link++) {
-    const pair = zonePair(zoneOf(Math.floor(link / size)), zoneOf(link % size));
+    const pair = zonePair(zones[Math.floor(link / size)] ?? "", zones[link % size] ?? "");
     distances[link] = 500 * (deployment.roundTripsMs.get(pair) ?? 0);
   }
 }

@@ -18,6 +18,7 @@ import { electionUs } from "../recovery-time/elections.ts";
 import { newestLeader, rulesOf, settled } from "../recovery-time/operator-probes.ts";
 import { Ctl, Refusal } from "./ctl.ts";
 import { currentRegions } from "./groups.ts";
+import { skip } from "./quiet-time.ts";
 
 const POLL_US = 100_000;
 /** The limit of each stage of the setup. */
@@ -38,6 +39,7 @@ export async function setUp(
   world: World,
   deployment: Deployment,
   scheduledUs: () => number,
+  maySkip: boolean,
 ): Promise<RuleSet | undefined> {
   const ctl = new Ctl(world, world.network.size - 1);
   const stage = async (goal: string, isDone: () => boolean): Promise<void> => {
@@ -78,13 +80,20 @@ export async function setUp(
     ctl.post({ type: "scatter_regions", regions: { start: EMPTY_KEY, end: EMPTY_KEY }, group: "" });
     await rest();
   }
-  if (!isOver(world)) await runUntil(world, Math.ceil(world.timeUs / GRAIN_US) * GRAIN_US);
+  const priorities = deployment.members.map(({ leaderPriority = 0 }) => leaderPriority);
+  await stage(
+    "a member of the highest priority leads PD",
+    () => priorities[(ctl.leader?.id ?? 0) - 1] === Math.max(...priorities),
+  );
+  const endUs = Math.ceil(world.timeUs / GRAIN_US) * GRAIN_US;
+  if (maySkip && !isOver(world)) skip(world, endUs - world.timeUs);
+  else if (!isOver(world)) await runUntil(world, endUs);
   await stage("PD has a leader", () => ctl.leader !== undefined);
   if (isOver(world)) return undefined;
   const leader = newestLeader(world)!;
   const regions = counted(currentRegions(world).length, "region");
   const placed = unsatisfiedRegions(world, leader) ?? "all satisfy the rules";
-  narrateNow(world, "phase", `the cluster has ${regions}; ${placed}`);
+  narrateNow(world, "phase", `the cluster has ${regions}; ${placed}; ${leader.name} leads PD`);
   return rulesOf(leader.state!);
 }
 
@@ -100,12 +109,17 @@ export function unsatisfiedRegions(world: World, leader: PlacementMachine): stri
 }
 
 /** The regions stand for full ones, which PD would not merge. */
-function changesOf({ rules }: Deployment): readonly PolicyChange[] {
+function changesOf({ rules, members }: Deployment): readonly PolicyChange[] {
   const labels = [{ key: "merge_option", value: "deny", ttlMs: 0, startMs: 0 }];
   const ranges = [{ startKey: EMPTY_KEY, endKey: EMPTY_KEY }];
   const edits = rules.flatMap(bundleEdits);
   return [
     { type: "edit_label_rules", set: [{ id: "simulated", index: 0, labels, ranges }], remove: [] },
+    ...members.flatMap(({ leaderPriority: priority }, i) =>
+      priority === undefined
+        ? []
+        : ({ type: "set_leader_priority", member: i + 1, priority } as const),
+    ),
     ...(edits.length === 0 ? [] : [{ type: "edit_rules", edits } as const]),
   ];
 }

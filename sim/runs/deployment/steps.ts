@@ -24,6 +24,7 @@ import { machineCalled } from "../../cluster/targets.ts";
 import { STEP_DUE } from "../../faults/deployments.ts";
 import { injectFault } from "../../faults/fault-event.ts";
 import { PRODUCTION_STOP, stopServer } from "../../faults/planned-stops.ts";
+import { isAlive } from "../../kernel/inbox.ts";
 import { crash, startLater } from "../../kernel/machines/process.ts";
 import { on } from "../../kernel/run-state.ts";
 import { failSimulator } from "../../kernel/simulator-error.ts";
@@ -45,14 +46,13 @@ export function startSteps(
   const ctl = new Ctl(world, meter.node);
   const perform = async (step: Step): Promise<void> => {
     const fromUs = world.timeUs;
-    const [fromMs, text] = [(fromUs - meter.startUs) / 1000, step.text];
+    const [fromMs, text] = [(fromUs - world.trace.originUs) / 1000, step.text];
     const at = outcomes.push({ text, fromMs, lastsMs: undefined, state: "unfinished", detail: "" });
-    const cause = { text: `the step "${text}"`, fromUs, toUs: Infinity };
-    meter.causes.push(cause);
+    const onEnd = meter.beginStep(text);
     const update = (change: Partial<StepOutcome>): void =>
       void (outcomes[at - 1] = { ...outcomes[at - 1]!, ...change });
     const end = (state: "done" | "refused", detail: string): void => {
-      cause.toUs = world.timeUs;
+      onEnd();
       update({ state, detail, lastsMs: (world.timeUs - fromUs) / 1000 });
       narrateNow(world, "phase", `the step "${text}" is ${state}${detail && `: ${detail}`}`);
     };
@@ -142,6 +142,7 @@ class Operator {
   async #addStore({ target }: StepOf<"add-store">): Promise<readonly string[]> {
     const world = this.#world;
     const machine = machineCalled(world, target)!;
+    if (absences(world).get(machine) === "lost") throw new Refusal(`the host of ${target} is lost`);
     if (absences(world).get(machine) !== "spare") throw new Refusal(`${target} was added already`);
     absences(world).delete(machine);
     goneServers(world).delete(machine);
@@ -203,7 +204,7 @@ class Operator {
         throw error instanceof Refusal ? new Refusal(about(error.message)) : error;
       });
     narrateNow(world, "phase", `the operator stops ${machines.map(({ name }) => name).join(", ")}`);
-    const running = machines.filter(({ status }) => status === "up");
+    const running = machines.filter(isAlive);
     const starts = new Map(running.map((one) => [one, one.starts]));
     for (const one of running) stopServer(world, one, step.downMs * 1000, PRODUCTION_STOP);
     await this.#serving(machines, starts);

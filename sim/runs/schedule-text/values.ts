@@ -21,6 +21,7 @@ type Rule = readonly [check: Check, expected: string];
 
 export const FIELD_KINDS: Readonly<Record<FieldKind, Rule>> = {
   text: [isText, "text in double quotes"],
+  "optional flag": [(value) => value === undefined || isFlag(value), "true or false"],
   "optional text": [(value) => value === undefined || isText(value), "text in double quotes"],
   number: [isNumber, "a number"],
   flag: [isFlag, "true or false"],

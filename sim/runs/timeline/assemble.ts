@@ -2,7 +2,7 @@
 import type { Key } from "../../../engine/base/bytes.ts";
 import { firstOf } from "../../base/collections.ts";
 import type { World } from "../../kernel/world.ts";
-import { AUDITOR } from "../../kernel/names.ts";
+import { AUDITOR, isProber } from "../../kernel/names.ts";
 import { type Record, historyOf } from "../../checkers/history.ts";
 import { traceText } from "../../base/trace/trace.ts";
 import { type Arrival, coneOf } from "./cone.ts";
@@ -19,6 +19,7 @@ import {
   STATUSES,
 } from "./timeline.ts";
 import { type Recorder, wordOf } from "./recorder.ts";
+import { asRehearsal } from "./rehearsal.ts";
 import { transactionsOf, type NotedOperation } from "./transactions.ts";
 import { displayName } from "../../base/labels.ts";
 import { kindNote } from "../../checkers/check-kinds.ts";
@@ -31,11 +32,12 @@ export function develop(world: World, timeline: Recorder, scenario: string): Tim
   const nodes: TimelineNode[] = [...nodesOf(world), { name: AUDITOR, kind: "client" }];
   const names = nodes.map(({ name }) => name);
   const [{ healedUs }, violation] = [timeline, violationIn(world, timeline, nodes)];
-  return {
-    ...cutOut(world, timeline, scenario, ALWAYS, violation, nodes, notedIn(world, timeline)),
+  const window = { beginUs: world.trace.originUs, endUs: Infinity };
+  return asRehearsal(world, {
+    ...cutOut(world, timeline, scenario, window, violation, nodes, notedIn(world, timeline)),
     healedUs,
     faults: timeline.faults.map((fault) => faultOf(fault, names, healedUs ?? world.timeUs)),
-  };
+  });
 }
 
 /**
@@ -110,7 +112,9 @@ export function namedIn(text: string, names: readonly string[]): number[] {
 /** Operations that clients recorded; for other clients, transactions inferred from their calls. */
 function notedIn(world: World, { operations, transactions }: Recorder): readonly NotedOperation[] {
   const told = new Set(operations.map(({ client }) => client));
-  const others = transactionsOf(world, transactions).filter(({ client }) => !told.has(client));
+  const others = transactionsOf(world, transactions).filter(
+    ({ client }) => !told.has(client) && !isProber(client),
+  );
   return [...operations, ...others];
 }
 

@@ -27,6 +27,8 @@ import {
   transactionNotes,
   type NotedOperation,
 } from "./transactions.ts";
+import { clientState } from "../../cluster/client-state.ts";
+import { absences } from "../../cluster/deployment.ts";
 import { withStoreNames } from "../../kernel/names.ts";
 import { perRun, on } from "../../kernel/run-state.ts";
 import { EVENT_HANDLED, PACKET_SENT, CALL_ENDED } from "../../kernel/events.ts";
@@ -203,8 +205,9 @@ function endCall(timeline: Recorder, timeUs: number, id: number, end: CallEnd, n
 export function noteEvent(timeline: Recorder, world: World, event: WorldEvent): void {
   if (world.phase !== "safety") timeline.healedUs ??= world.timeUs;
   for (const machine of world.servers) {
-    if (timeline.lastStatus[machine.node] !== machine.status)
-      noteStatus(timeline, world.timeUs, machine);
+    const status = machine.status === "broken" ? absenceOf(world, machine) : machine.status;
+    if (timeline.lastStatus[machine.node] !== status)
+      noteStatus(timeline, world.timeUs, { node: machine.node, status });
   }
   for (const client of world.clients) {
     const status = clientStatus(world, client);
@@ -217,7 +220,12 @@ export function noteEvent(timeline: Recorder, world: World, event: WorldEvent): 
   if (machine !== undefined) noteMembers(timeline, world, machine);
   if (world.timeUs < timeline.nextClockUs) return;
   timeline.nextClockUs = world.timeUs + CLOCK_EVERY_US;
-  for (const server of world.servers) noteClock(timeline, world.timeUs, server);
+  for (const server of world.servers) noteClock(timeline, world, server);
+}
+
+function absenceOf(world: World, machine: Machine): Status {
+  const absence = absences(world).get(machine) ?? "broken";
+  return absence === "spare" ? "not added" : absence;
 }
 
 function clientStatus({ pausedClients, timeUs }: World, client: Client): Status {
@@ -228,7 +236,7 @@ function clientStatus({ pausedClients, timeUs }: World, client: Client): Status 
 function noteStatus(
   timeline: Recorder,
   timeUs: number,
-  { node, status }: Pick<Machine, "node" | "status">,
+  { node, status }: { readonly node: number; readonly status: Status },
 ): void {
   timeline.lastStatus[node] = status;
   addRow(timeline.statuses, MAX_ROWS, [timeUs, node, STATUSES.indexOf(status)]);
@@ -237,8 +245,11 @@ function noteStatus(
   timeline.lastReplicas[node] = undefined;
 }
 
-function noteClock(timeline: Recorder, timeUs: number, { node, clock }: Machine): void {
-  const offsetUs = (readClock(clock, timeUs).wallMs - EPOCH_MS) * 1000 - timeUs;
+/** All clocks stand still in the time that a deployment skips, which makes none of them wrong. */
+function noteClock(timeline: Recorder, world: World, { node, clock }: Machine): void {
+  const { timeUs } = world;
+  const passedUs = timeUs - clientState(world).skippedUs;
+  const offsetUs = (readClock(clock, timeUs).wallMs - EPOCH_MS) * 1000 - passedUs;
   const last = timeline.lastClock[node];
   if (last !== undefined && Math.abs(last - offsetUs) < CLOCK_STEP_US) return;
   timeline.lastClock[node] = offsetUs;

@@ -1,11 +1,11 @@
 /**
  * The data behind the HTML view of a run. Lists are stored as columns. Times are virtual
- * microseconds since the start.
+ * microseconds since the start, or in a deployment since the end of its setup.
  */
 import type { Line } from "../../base/trace/trace.ts";
 
 /** Raised where the shape changes; a page shows timelines of its own version only. */
-export const TIMELINE_VERSION = 2;
+export const TIMELINE_VERSION = 3;
 
 export interface Timeline {
   readonly version: number;
@@ -29,6 +29,8 @@ export interface Timeline {
   readonly faults: readonly TimelineFault[];
   readonly lines: readonly Line[];
   readonly violation: TimelineViolation | undefined;
+  /** Set for a deployment whose setup has ended. */
+  readonly rehearsal?: TimelineRehearsal;
   /** Oldest rows that were given up because there were too many, by kind. */
   readonly leftOut: { readonly messages: number; readonly calls: number; readonly states: number };
 }
@@ -38,6 +40,32 @@ export interface TimelineNode {
   readonly kind: "store" | "placement" | "client";
   /** Set for a client that runs a user's code. */
   readonly isApplication?: boolean;
+  /** In a deployment, where the node is. A client has no host. */
+  readonly zone?: string | undefined;
+  readonly host?: string | undefined;
+}
+
+export interface TimelineStretch {
+  readonly beginUs: number;
+  readonly endUs: number;
+}
+
+/** What a deployment's report says. */
+export interface TimelineRehearsal {
+  /** `stretch` is what the figure has measured, if that is one stretch of time. */
+  readonly figures: readonly {
+    readonly name: string;
+    readonly text: string;
+    readonly stretch?: TimelineStretch | undefined;
+  }[];
+  /** When the calls of the prober `node` waited. */
+  readonly outages: readonly (TimelineStretch & {
+    readonly node: number;
+    readonly calls: "writes" | "reads";
+    readonly text: string;
+  })[];
+  readonly skipped: readonly (TimelineStretch & { readonly text: string })[];
+  readonly verdicts: readonly string[];
 }
 
 /** The messages, in the order in which they were sent. */
@@ -100,11 +128,11 @@ export interface OperationColumns {
 
 export type Status = (typeof STATUSES)[number];
 
-export const STATUSES = ["up", "paused", "down", "broken"] as const;
+export const STATUSES = ["up", "paused", "down", "broken", "lost", "removed", "not added"] as const;
 
 /** Whether there is no process. */
 export const isDown = (status: Status | undefined): boolean =>
-  status === "down" || status === "broken";
+  status !== undefined && status !== "up" && status !== "paused";
 
 /** Changes of processes' status. */
 export interface StatusColumns {

@@ -22,6 +22,7 @@ function reportOf(start: (world: World) => unknown): Promise<string> {
     drain: () => drain(),
     start: async (world: World) => void start(world),
     finish: () => Promise.resolve(),
+    isStalled: () => false,
     close: () => undefined,
   };
   return runSeed({ ...calm, safetyMs: 500, driver: () => driver }, "1", drain).then(

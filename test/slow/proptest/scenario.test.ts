@@ -40,7 +40,7 @@ test("a wrong field is named", () => {
     [{ invariants: {} }, "invariants needs workload.operations"],
     [crash({ probability: 30 }), "faults[0].probability must be a number from 0 to 1"],
     [crash({ target: "store 4" }), 'faults[0].target must be from "store 1" to "store 3"'],
-    [crash({ at: "1m" }), "faults[0].at must be less than the duration"],
+    [{ ...crash({ at: "1m" }), duration: "20s" }, "duration must be at least 63s, when faults[0]"],
     [crash({ at: "1s", every: "1s" }), 'faults[0] has both "at" and "every"'],
     [crash({ for: ["2s", "1s"] }), "faults[0].for[1] must be from 2000ms"],
     [crash({ factor: 2 }), 'unknown field "faults[0].factor"'],

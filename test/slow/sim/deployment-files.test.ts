@@ -50,7 +50,10 @@ test("a mistake is named with its field, or with its file and line", async () =>
     [{ cluster: { zones }, ...crash({ target: "zone d" }) }, '"zone c", not "zone d"'],
     [step({ type: "remove-store", target: "pd 1" }), "steps[0].target must be one of"],
     [step({ type: "add-store" }), 'steps[0].zone is missing; it must be one of "a", "b", "c"'],
-    [step({ type: "rolling-restart", at: "1m" }), "steps[0].at must be less than the duration"],
+    [
+      { ...step({ type: "rolling-restart", at: "1m" }), duration: "1m" },
+      "duration must be over 60s",
+    ],
     [step({ type: "set-rules", rules: "none.json" }), "steps[0].rules (none.json): "],
     [step({ type: "set-rules", rules: { rules: [] } }), "needs a group_id"],
     [{ cluster: { zones, rules: ruleIn("a", 2) } }, "matching stores, and would have"],

@@ -1,6 +1,6 @@
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
-import { batchDowntimeText } from "../../../sim/frontends/batch/downtime.ts";
+import { batchDowntimeText } from "../../../sim/frontends/batch/batch-downtime.ts";
 import { lostJob, type Summary } from "../../../sim/frontends/batch/summary.ts";
 import { runSeed } from "../../../sim/run.ts";
 import { suite } from "../../harness.ts";
@@ -88,7 +88,7 @@ test("a run does not pass if its maintenance is not done, or its outage has no e
     faults: [{ type, target: "store 1", at: "1s", for: "forever" }],
     bounds: {},
   });
-  const restart = { type: "restart", target: "store 1", at: "1s", for: "1m", force: true };
+  const restart = { type: "restart", target: "store 1", at: "1s", for: "5m", force: true };
   const steps = [{ type: "remove-store", target: "store 1", at: "1s" }];
   const short = {
     cluster: { ...SMALLEST.cluster, config: { pd: "pd.toml" } },
@@ -124,6 +124,9 @@ test("a batch gives the median and the worst seed, and a permanent outage is the
         placementReduced: undefined,
         lostQuorums: [],
         steps: [],
+        clients: [],
+        skipped: [],
+        verdicts: { start: { text: "survives", survives: {} } },
       },
     };
   };
