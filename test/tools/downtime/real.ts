@@ -1,117 +1,151 @@
-/**
- * Three zones of real processes on loopback, each with a store and a member, and their downtime.
- */
+/** Three zones of real processes, and what clients in the first one see during a fault. */
 import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import type { Node, Nodes } from "../../../bench/cluster/nodes.ts";
 import { waitFor } from "../../../bench/cluster/processes.ts";
+import { median } from "../../../bench/measure.ts";
 import { CURRENT_CLI } from "../../../bench/released.ts";
-import { ClientError, connectRaw, connectTxn } from "../../../client/index.ts";
+import { ClientError, connectTxn } from "../../../client/index.ts";
 import { hexOf } from "../../rig/cluster/partitions/cluster.ts";
-import type { RegionJson } from "../../rig/cluster/pd-api-cluster.ts";
+import { ZoneCluster, ZONES } from "../../rig/cluster/zones/cluster.ts";
+import { Program } from "../../rig/tikv-clients/chaos/program.ts";
+import type { RealClient } from "../../rig/tikv-clients/real-client.ts";
 
-export const ZONES: readonly string[] = ["a", "b", "c"];
+/** In milliseconds. */
+export type Figures = Readonly<
+  Record<"writes unavailable" | `a ${"read" | "commit"} ${"before" | "during"}`, number | undefined>
+>;
+
+/** Each call resolves to whether it has succeeded. */
+type Client = Readonly<Record<"read" | "commit", (key: string) => Promise<boolean>>>;
+
+interface Sample {
+  readonly kind: keyof Client;
+  readonly fromMs: number;
+  readonly lastsMs: number;
+}
+
 /** A key at the start of each region. */
 export const STARTS: readonly string[] = ["0", "A", "P", "a", "i", "q"];
-export const DOWN_MS = 2000;
+export const ROUND_TRIP_MS = 40;
 
-const PAUSE_MS = 50;
-const PATIENCE_MS = 120_000;
-/** Long enough for the regions to hibernate, as those of the simulated cluster have. */
-const IDLE_MS = 5000;
+const PAUSE_MS = 300;
+const RETRY_MS = 50;
+const PATIENCE_MS = 180_000;
+const BEFORE_MS = 6000;
 
 export class RealCluster {
-  readonly members: readonly Node[];
-  readonly stores: readonly Node[];
-  readonly #endpoints: string;
+  readonly zones: ZoneCluster;
+  readonly #go: RealClient | undefined;
+  #keys = 0;
 
-  private constructor(members: readonly Node[], stores: readonly Node[]) {
-    this.members = members;
-    this.stores = stores;
-    this.#endpoints = members.map(({ address }) => address).join(",");
+  private constructor(zones: ZoneCluster, go: RealClient | undefined) {
+    this.zones = zones;
+    this.#go = go;
   }
 
-  static async start(nodes: Nodes): Promise<RealCluster> {
-    const members = await nodes.founders(ZONES, '[replication]\nlocation-labels = ["zone"]\n');
-    const stores: Node[] = [];
-    for (const zone of ZONES)
-      stores.push(await nodes.store(`store-${zone}`, members, `server.labels.zone = "${zone}"\n`));
-    await Promise.all(members.map((node) => node.start()));
-    await Promise.all(stores.map((node) => node.start()));
-    const cluster = new RealCluster(members, stores);
-    await cluster.#replicated();
-    const body = JSON.stringify({ split_keys: STARTS.slice(1).map(hexOf) });
-    const url = `http://${members[0]!.address}/pd/api/v1/regions/split`;
+  static async start(directory: string, go: RealClient | undefined): Promise<RealCluster> {
+    const zones = new ZoneCluster(directory);
+    zones.relay.clientZone = ZONES[0]!;
+    await zones.startNodes("");
     await waitFor("the regions are split", PATIENCE_MS, async () => {
-      await (await fetch(url, { method: "POST", body })).arrayBuffer();
-      return (await members[0]!.regionStarts()).length === STARTS.length;
+      await zones.api("regions/split", { split_keys: STARTS.slice(1).map(hexOf) });
+      return (await zones.leaderZones()).length === STARTS.length;
     });
-    return cluster;
-  }
-
-  /** The stores that lead a region. */
-  async leaders(): Promise<readonly Node[]> {
-    const { stores } = await this.members[0]!.api<{
-      stores: { store: { address: string }; status: { leader_count: number } }[];
-    }>("stores");
-    return this.stores.filter(({ address }) =>
-      stores.some(({ store, status }) => store.address === address && status.leader_count > 0),
-    );
+    zones.relay.roundTripMs = ROUND_TRIP_MS;
+    return new RealCluster(zones, go);
   }
 
   async ctl(...args: readonly string[]): Promise<void> {
-    const command = [CURRENT_CLI, "ctl", ...args, "--wait", "2m", "--pd", this.#endpoints];
+    const command = [CURRENT_CLI, "ctl", ...args, "--wait", "2m", "--pd", this.zones.endpoints];
     await promisify(execFile)(process.execPath, command);
   }
 
-  /**
-   * Returns the longest wait for a write or a timestamp, in milliseconds. As in the simulator, the
-   * probes begin when the event calls `probe`, and repeat a failed call until it succeeds.
-   */
-  async downtimeOf(event: (probe: () => void) => Promise<void>): Promise<number> {
-    await this.#replicated();
-    const [raw, txn] = [connectRaw(this.#endpoints), connectTxn(this.#endpoints)];
-    const calls: readonly (() => Promise<unknown>)[] = [
-      () => txn.client.timestamp(),
-      ...STARTS.map((start) => () => raw.client.delete(`${start}1`)),
-    ];
-    await Promise.all(calls.map(untilSuccess));
-    await sleep(IDLE_MS);
-    const end = new AbortController();
-    const repeat = async (call: () => Promise<unknown>): Promise<number> => {
-      let longestMs = 0;
-      for (; !end.signal.aborted; await sleep(PAUSE_MS))
-        longestMs = Math.max(longestMs, await untilSuccess(call));
-      return longestMs;
+  /** The figures of `rutile/client`, and then those of client-go. `leader` is a zone. */
+  async measure(leader: string, fault: () => Promise<void>): Promise<readonly Figures[]> {
+    await this.#arrange(leader);
+    const { endpoints } = this.zones;
+    const connection = connectTxn(endpoints);
+    const txn = connection.client;
+    const program = this.#go && new Program(this.#go, false, endpoints, true);
+    await program?.connected;
+    const go = async (...words: string[]): Promise<boolean> =>
+      (await program!.call(words)).outcome === "ok";
+    const own: Client = {
+      read: (key) => succeeds(txn.get(key)),
+      commit: (key) => succeeds(txn.transaction((one) => one.put(key, "x"))),
     };
-    let probes: readonly Promise<number>[] = [];
-    await event(() => (probes = calls.map(repeat))).finally(() => end.abort());
-    const waitsMs = await Promise.all(probes);
-    raw.close();
-    txn.close();
-    return Math.max(...waitsMs);
+    // It commits as TiDB does, after a read of the key.
+    const other: Client = {
+      read: (key) => go("get", key),
+      commit: (key) => go("append", "optimistic-async-one-phase", "x", key),
+    };
+    const end = new AbortController();
+    const probing = [own, ...(program ? [other] : [])].map((one) => this.#probe(one, end.signal));
+    await sleep(BEFORE_MS);
+    const fromMs = performance.now();
+    await fault().finally(() => end.abort());
+    const samples = await Promise.all(probing);
+    connection.close();
+    program?.end();
+    return samples.map((some) => figuresOf(some, fromMs));
   }
 
-  #replicated(): Promise<void> {
-    return waitFor("every region has three current voters", PATIENCE_MS, async () => {
-      const { regions } = await this.members[0]!.api<{ regions: RegionJson[] }>("regions");
-      const isWhole = ({ peers, pending_peers: pending }: RegionJson): boolean =>
-        pending.length === 0 && peers.filter((one) => one.role_name === "Voter").length === 3;
-      return regions.length > 0 && regions.every(isWhole);
+  /** As after the simulator's setup, every zone leads some region. */
+  async #arrange(leader: string): Promise<void> {
+    const { zones } = this;
+    await zones.replicated();
+    await waitFor(`zone ${leader} leads PD`, PATIENCE_MS, async () => {
+      if ((await zones.api<{ name: string }>("leader")).name === leader) return true;
+      await zones.api(`leader/transfer/${leader}`, {});
+      return false;
+    });
+    await waitFor("every zone leads a region", PATIENCE_MS, async () => {
+      const leaders = await zones.leaderZones();
+      return ZONES.every((zone) => leaders.includes(zone));
     });
   }
-}
 
-/** Resolves to the milliseconds that the call took with its repetitions. */
-async function untilSuccess(call: () => Promise<unknown>): Promise<number> {
-  const fromMs = performance.now();
-  for (; ; await sleep(PAUSE_MS)) {
-    try {
-      await call();
-      return performance.now() - fromMs;
-    } catch (error) {
-      if (!(error instanceof ClientError) || performance.now() - fromMs > PATIENCE_MS) throw error;
-    }
+  /** Calls each region again and again, with new keys, so that no call meets a lock. */
+  async #probe(client: Client, signal: AbortSignal): Promise<readonly Sample[]> {
+    const samples: Sample[] = [];
+    const repeat = async (kind: keyof Client, start: string): Promise<void> => {
+      for (; !signal.aborted; await sleep(PAUSE_MS)) {
+        const fromMs = performance.now();
+        while (!(await client[kind](`${start}${this.#keys++}`))) {
+          if (performance.now() - fromMs > PATIENCE_MS) throw new Error(`no ${kind} succeeds`);
+          await sleep(RETRY_MS);
+        }
+        samples.push({ kind, fromMs, lastsMs: performance.now() - fromMs });
+      }
+    };
+    await Promise.all(STARTS.flatMap((start) => [repeat("read", start), repeat("commit", start)]));
+    return samples;
   }
 }
+
+function figuresOf(samples: readonly Sample[], faultMs: number): Figures {
+  const medianOf = (kind: keyof Client, isBefore: boolean): number | undefined => {
+    const own = samples.filter((one) => one.kind === kind && one.fromMs < faultMs === isBefore);
+    return own.length === 0 ? undefined : Math.round(median(own.map(({ lastsMs }) => lastsMs)));
+  };
+  const waitsMs = samples.flatMap(({ kind, fromMs, lastsMs }) =>
+    kind === "commit" && fromMs + lastsMs > faultMs ? lastsMs : [],
+  );
+  return {
+    "writes unavailable": Math.round(Math.max(...waitsMs)),
+    "a read before": medianOf("read", true),
+    "a commit before": medianOf("commit", true),
+    "a read during": medianOf("read", false),
+    "a commit during": medianOf("commit", false),
+  };
+}
+
+const succeeds = (call: Promise<unknown>): Promise<boolean> =>
+  call.then(
+    () => true,
+    (error: unknown) => {
+      if (error instanceof ClientError) return false;
+      throw error;
+    },
+  );

@@ -1,4 +1,4 @@
-/** Three zones with a placement member and a store each, under the manual's placement rules. */
+/** Three zones with a placement member and a store each, in network namespaces. */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,7 +22,8 @@ interface StoreJson {
 
 export class ZoneCluster {
   readonly relay: Relay;
-  readonly processes: ServerProcess[] = [];
+  /** By zone and command, as in `a tikv-server`: the latest process, and its arguments. */
+  readonly #nodes = new Map<string, { process: ServerProcess; args: readonly string[] }>();
   readonly #network: Network;
   readonly #directory: string;
 
@@ -36,11 +37,36 @@ export class ZoneCluster {
     return ZONES.map((zone) => this.#advertised(zone, CLIENT_PORT)).join(",");
   }
 
-  /** Returns when the rules are in effect. `storeSettings` is in TOML. */
-  async start(storeSettings: string): Promise<void> {
+  get processes(): readonly ServerProcess[] {
+    return [...this.#nodes.values()].map(({ process }) => process);
+  }
+
+  /** Returns when every region has its replicas. `storeSettings` is in TOML. */
+  async startNodes(storeSettings: string): Promise<void> {
     for (const zone of ZONES) await this.relay.add(zone, [CLIENT_PORT, PEER_PORT, STORE_PORT]);
     for (const zone of ZONES) this.#startNodes(zone, storeSettings);
     await this.replicated();
+  }
+
+  /** Ends a node as `end` does, and starts it again once that has resolved. */
+  async restart(
+    zone: string,
+    command: string,
+    end: (process: ServerProcess) => Promise<unknown>,
+  ): Promise<void> {
+    const { process, args } = this.#nodes.get(`${zone} ${command}`)!;
+    await end(process);
+    this.#startNode(zone, args);
+  }
+
+  /** The advertised addresses of the zone's member and store. */
+  addressesOf(zone: string): readonly string[] {
+    return [CLIENT_PORT, STORE_PORT].map((port) => this.#advertised(zone, port));
+  }
+
+  /** Returns when the manual's placement rules are in effect. */
+  async start(storeSettings: string): Promise<void> {
+    await this.startNodes(storeSettings);
     const [, bundle = ""] = /```json\n([^`]*"geo"[^`]*)```/.exec(readFileSync(MANUAL, "utf8"))!;
     await this.api("config/placement-rule/geo", JSON.parse(bundle) as object);
     await this.replicated(FAR_ZONE);
@@ -102,8 +128,11 @@ export class ZoneCluster {
       "advertise-addr": this.#advertised(zone, STORE_PORT),
       labels: `zone=${zone}`,
     });
-    for (const args of [member, store])
-      this.processes.push(this.#network.start(zone, [...args, "--insecure"]));
+    for (const args of [member, store]) this.#startNode(zone, [...args, "--insecure"]);
+  }
+
+  #startNode(zone: string, args: readonly string[]): void {
+    this.#nodes.set(`${zone} ${args[0]}`, { process: this.#network.start(zone, args), args });
   }
 
   #advertised(zone: string, port: number): string {

@@ -57,14 +57,22 @@ export class Relay {
   /** Drops every packet that enters or leaves the zone. Returns the function that ends this. */
   isolate(zone: string): () => void {
     const [host, advertised] = [this.#network.addressOf(zone), this.addressOf(zone)];
-    const commands = [
-      "add table ip zones",
-      "add chain ip zones input { type filter hook input priority 0; }",
-      `add rule ip zones input ip saddr != ${host} ip daddr ${advertised} drop`,
-      `add rule ip zones input ip saddr ${host} ip daddr != ${advertised} drop`,
-    ];
-    execFileSync("nft", [commands.join("; ")]);
-    return () => void execFileSync("nft", ["delete table ip zones"]);
+    return drop([
+      `input ip saddr != ${host} ip daddr ${advertised}`,
+      `input ip saddr ${host} ip daddr != ${advertised}`,
+    ]);
+  }
+
+  /** Drops every packet between the two zones, also those of their clients. */
+  cut(one: string, other: string): () => void {
+    const between = (zone: string, peer: string): string[] => {
+      const [host, advertised] = [this.#network.addressOf(zone), this.addressOf(peer)];
+      return [
+        `input ip saddr ${host} ip daddr ${advertised}`,
+        `output ip saddr ${advertised} ip daddr ${host}`,
+      ];
+    };
+    return drop([...between(one, other), ...between(other, one)]);
   }
 
   #accept(from: Socket, target: string, port: number): void {
@@ -84,6 +92,18 @@ export class Relay {
     // A timer can fire up to a millisecond early.
     while (performance.now() < dueMs) await sleep(dueMs - performance.now());
   }
+}
+
+/** Each rule has a chain and a condition. Returns the function that removes them. */
+function drop(rules: readonly string[]): () => void {
+  const commands = [
+    "add table ip zones",
+    "add chain ip zones input { type filter hook input priority 0; }",
+    "add chain ip zones output { type filter hook output priority 0; }",
+    ...rules.map((rule) => `add rule ip zones ${rule} drop`),
+  ];
+  execFileSync("nft", [commands.join("; ")]);
+  return () => void execFileSync("nft", ["delete table ip zones"]);
 }
 
 /** `crossing` resolves when what has arrived now may be delivered. */
