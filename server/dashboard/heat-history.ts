@@ -9,9 +9,11 @@ import type {
   HeatWindow,
 } from "../../engine/placement/admin/dashboard-types.ts";
 import type { Catalog } from "../../engine/placement/catalog/catalog.ts";
+import type { KeySample } from "../../engine/protocol/gen/pdpb.ts";
 import { boundOf, rowsOf } from "./heat-rows.ts";
 import { mergeSamples, METRICS, project } from "./heat-sample.ts";
 import type { Axis, Sample } from "./heat-sample.ts";
+import { isCut } from "./key-samples.ts";
 import { borderText, keyText } from "./text.ts";
 
 export interface HeatQuery {
@@ -75,8 +77,10 @@ export class HeatHistory {
       await nextTurn();
     }
     const keys = borders.map((rank) => axis.starts[rank] ?? EMPTY_KEY);
-    const innerText = (key: Key): string =>
+    const plainText = (key: Key): string =>
       kind === "raw" ? borderText(key, kind, catalog) : keyText(key, catalog);
+    const innerText = (key: Key): string =>
+      isCut(key) ? plainText(key).replace(/…?$/, "…") : plainText(key);
     const texts = keys.map((key) => {
       if (!inner.has(key)) return borderText(key, kind, catalog);
       return key.endsWith("\0") ? `after ${innerText(key.slice(0, -1) as Key)}` : innerText(key);
@@ -84,7 +88,10 @@ export class HeatHistory {
     const rows = borders.slice(1).map((end, i) => ({
       start: texts[i]!,
       end: texts[i + 1]!,
-      ...(keys[i + 1] === keyAfter(keys[i]!) && { key: innerText(keys[i]!) }),
+      ...(keys[i + 1] === keyAfter(keys[i]!) && {
+        key: innerText(keys[i]!),
+        ...(isCut(keys[i]!) && { isPrefix: true as const }),
+      }),
       regions: new Set(axis.ids.slice(borders[i], end)).size,
       firstRegion: axis.ids[borders[i]!]!,
     }));
@@ -102,7 +109,7 @@ export class HeatHistory {
 const rounded = (value: number): number =>
   value >= 100 ? Math.round(value) : Math.round(value * 100) / 100;
 
-function sampledKeys(samples: readonly Sample[], metric: HeatMetric): readonly Key[] {
+function sampledKeys(samples: readonly Sample[], metric: HeatMetric): readonly KeySample[] {
   const kind = metric === "reads" || metric === "readBytes" ? "reads" : "writes";
-  return samples.flatMap(({ keys }) => keys[kind].map(({ key }) => key));
+  return samples.flatMap(({ keys }) => keys[kind]);
 }

@@ -1,6 +1,7 @@
 /** Chooses the rows of a heat map: groups of regions, or parts of them where they are few. */
 import { EMPTY_KEY, type Key, keyAfter, keyToBytes } from "../../engine/base/bytes.ts";
 import type { KeyRange } from "../../engine/base/range.ts";
+import type { KeySample } from "../../engine/protocol/gen/pdpb.ts";
 import { type Axis, MAX_ROWS, rankOf } from "./heat-sample.ts";
 import { bordersAmong, hotKeysAmong } from "./key-samples.ts";
 
@@ -34,7 +35,7 @@ export function rowsOf(
   regions: Axis,
   from: Key,
   to: Key,
-  sampledKeys?: () => readonly Key[],
+  sampledKeys?: () => readonly KeySample[],
 ): Rows {
   const { start, end } = rangeOf(regions, from, to);
   const inner = new Set(
@@ -67,18 +68,18 @@ function innerBorders(
   regions: Axis,
   start: Key,
   end: Key,
-  sampledKeys: () => readonly Key[],
+  sampledKeys: () => readonly KeySample[],
 ): Key[] {
   const [first, last] = ranksOf(regions, start, end);
   const most = Math.floor(MAX_INNER_ROWS / (last - first));
   const borders = [start, end];
-  const keys =
+  const samples =
     last - first > MAX_REGIONS_FOR_HOT_KEYS
       ? []
-      : sampledKeys().filter((key) => key >= start && (end === EMPTY_KEY || key < end));
-  for (const key of hotKeysAmong(keys)) borders.push(key, keyAfter(key));
+      : sampledKeys().filter(({ key }) => key >= start && (end === EMPTY_KEY || key < end));
+  for (const key of hotKeysAmong(samples)) borders.push(key, keyAfter(key));
   const byRank = new Map<number, Key[]>();
-  for (const key of [...new Set(keys)].sort()) {
+  for (const key of [...new Set(samples.map((one) => one.key))].sort()) {
     const rank = rankOf(regions, key);
     if (byRank.get(rank)?.push(key) === undefined) byRank.set(rank, [key]);
   }

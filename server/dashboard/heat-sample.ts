@@ -2,10 +2,10 @@
  * A sample is the load of the whole key space over one period, in at most 256 key ranges. It names
  * ranges by key, so it can be projected onto the regions that exist after splits and merges.
  */
-import type { Key } from "../../engine/base/bytes.ts";
+import { type Key, keyAfter } from "../../engine/base/bytes.ts";
 import type { HeatMetric } from "../../engine/placement/admin/dashboard-types.ts";
 import type { KeySample } from "../../engine/protocol/gen/pdpb.ts";
-import { type KeySamples, poolSamples, type RequestKind } from "./key-samples.ts";
+import { type KeySamples, poolSamples, type RequestKind, requestsWithKey } from "./key-samples.ts";
 
 export const METRICS: readonly HeatMetric[] = [
   "reads",
@@ -89,7 +89,8 @@ export function toRanges(segments: readonly Segment[], { starts }: Axis): Sample
 
 /**
  * The load between each two of the ascending ranks `borders`. A range's load is divided as its
- * sampled keys are, or else evenly among the regions that it overlaps now.
+ * sampled keys are, or else evenly among the regions that it overlaps now. A row of one key gets
+ * all requests that have the key.
  */
 export function project(sample: Sample, axis: Axis, borders: readonly number[]): Load[] {
   const { ranges, keys } = sample;
@@ -122,7 +123,12 @@ export function project(sample: Sample, axis: Axis, borders: readonly number[]):
         const rank = rankOf(axis, one.key);
         while (row < rows.length && borders[row + 1]! <= rank) row += 1;
         if (row === rows.length || rank < borders[row]!) continue;
-        rows[row]![requests]! += load[requests]! / within.length;
+        const isAlone =
+          axis.starts[borders[row]!] === one.key &&
+          axis.starts[borders[row + 1]!] === keyAfter(one.key);
+        const share = (load[requests]! * (isAlone ? requestsWithKey(one) : 1)) / within.length;
+        const sum = rows[row]![requests]! + share;
+        rows[row]![requests] = isAlone ? Math.min(sum, load[requests]!) : sum;
         rows[row]![bytes]! += (load[bytes]! * one.bytes) / (allBytes || 1);
       }
     }

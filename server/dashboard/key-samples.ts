@@ -30,15 +30,35 @@ export const SAMPLED_KEY_BYTES = 144;
  */
 const MIN_ROWS_TO_JOIN = 5;
 
-/** A key is hot if it has this share of the samples in view, and at least so many of them. */
+/** A key is hot if this share of the requests in view have it, and so many samples name it. */
 const [HOT_SHARE, MIN_HOT_SAMPLES] = [0.1, 4];
+/** Below this share of the samples, a key of large batches would be hot by chance. */
+const MIN_SAMPLED_SHARE = 0.02;
+const MAX_HOT_KEYS = 10;
 
-/** At most ten of `keys`, in which each sample appears once. */
-export function hotKeysAmong(keys: readonly Key[]): readonly Key[] {
-  const needed = Math.max(MIN_HOT_SAMPLES, HOT_SHARE * keys.length);
-  const counts = new Map<Key, number>();
-  for (const key of keys) counts.set(key, (counts.get(key) ?? 0) + 1);
-  return [...counts].filter(([, count]) => count >= needed).map(([key]) => key);
+/** Whether a sampled key may be only the beginning of the keys that were requested. */
+export function isCut(key: Key): boolean {
+  const decoded = decodeBorder(key);
+  return decoded.length >= (decoded === key ? SAMPLED_KEY_BYTES : (SAMPLED_KEY_BYTES / 9) * 8);
+}
+
+/**
+ * A request with n keys is sampled under each with a chance of 1/n, so a sample stands for n
+ * requests that have its key. The other keys may begin alike, so a cut key counts once.
+ */
+export const requestsWithKey = ({ key, otherKeys }: KeySample): number =>
+  otherKeys === 0 || isCut(key) ? 1 : 1 + otherKeys;
+
+/** The hottest first. */
+export function hotKeysAmong(samples: readonly KeySample[]): readonly Key[] {
+  const needed = Math.max(MIN_HOT_SAMPLES, MIN_SAMPLED_SHARE * samples.length);
+  return [...Map.groupBy(samples, ({ key }) => key)]
+    .filter(([, own]) => own.length >= needed)
+    .map(([key, own]) => [key, own.reduce((sum, one) => sum + requestsWithKey(one), 0)] as const)
+    .filter(([, requests]) => requests >= HOT_SHARE * samples.length)
+    .sort(([, a], [, b]) => b - a)
+    .slice(0, MAX_HOT_KEYS)
+    .map(([key]) => key);
 }
 
 /** Merges `parts` into one set of samples in key order, weighing each part by its rates. */

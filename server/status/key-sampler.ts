@@ -41,7 +41,11 @@ export class KeySampler {
     if (sample === undefined) return;
     const start = sample.key.slice(0, SAMPLED_KEY_BYTES) as Key;
     const key = sample.isRaw ? start : ceilMemcomparable(start);
-    samples[slot] = { key, bytes: sample.bytes + sample.keys * sample.key.length };
+    samples[slot] = {
+      key,
+      bytes: sample.bytes + sample.keys * sample.key.length,
+      otherKeys: sample.keys - 1,
+    };
   }
 
   /** Completes a store heartbeat, and returns any other call unchanged. */

@@ -14,7 +14,8 @@ export function bytes(value: number): string {
 
 /** The size of `parts` regions or replicas, of which `unmeasured` have reported none. */
 export function partialBytes(value: number, unmeasured: number, parts: number): string {
-  if (unmeasured === 0) return bytes(value);
+  // An empty region reports one byte, because 0 stands for an unknown size.
+  if (unmeasured === 0) return bytes(value <= parts ? 0 : value);
   return unmeasured === parts ? "unknown" : `≥ ${bytes(value)}`;
 }
 

@@ -53,11 +53,21 @@ function shadesOf(stops: readonly string[]): string[] {
   });
 }
 
-/** The start keys of evenly spaced rows, cut in the middle to `length` characters. */
-export function keyLabels({ rows }: HeatMap, length: number): HTMLElement[] {
+/**
+ * The start keys of the hot rows, and of evenly spaced rows that leave them room. They are cut in
+ * the middle to `length` characters.
+ */
+export function keyLabels({ rows, columns }: HeatMap, length: number): HTMLElement[] {
   const step = Math.ceil(rows.length / MAX_KEY_LABELS);
+  const values = columns.at(-1)?.values ?? [];
+  const hot = [...values.keys()]
+    .sort((a, b) => values[b]! - values[a]!)
+    .filter((i, rank) => values[i]! > 0 && (rank === 0 || rows[i]!.key !== undefined));
+  const labelled: number[] = [];
+  for (const i of [...hot, ...rows.keys().filter((row) => row % step === 0)])
+    if (labelled.every((other) => Math.abs(other - i) >= 0.7 * step)) labelled.push(i);
   return rows.flatMap(({ start }, i) => {
-    if (i % step !== 0) return [];
+    if (!labelled.includes(i)) return [];
     // A border that has two readings keeps the second one in its title if both do not fit.
     const fitting = start.length <= length ? start : start.replace(/ \(raw: .*\)$/, "");
     const text = shortened(fitting, length);

@@ -53,20 +53,41 @@ function queryOf(address: string): URLSearchParams {
   return query;
 }
 
+const keyOf = (bound: string): string =>
+  Uint8Array.fromBase64(bound, { alphabet: "base64url" }).toHex();
+
+/** The cell of `next` at the same time, and in the busiest row that has some of the same keys. */
+function sameCell(old: HeatMap, next: HeatMap, cell: Cell): Cell | undefined {
+  const [start, end] = old.bounds.slice(cell.row, cell.row + 2).map(keyOf);
+  const column = next.columns.findIndex(({ endMs }) => endMs === old.columns[cell.column]?.endMs);
+  if (start === undefined || end === undefined || column < 0) return undefined;
+  const bounds = next.bounds.map(keyOf);
+  const { values } = next.columns[column]!;
+  const [row] = [...next.rows.keys()]
+    .filter(
+      (i) => (end === "" || bounds[i]! < end) && (bounds[i + 1] === "" || start < bounds[i + 1]!),
+    )
+    .sort((a, b) => values[b]! - values[a]!);
+  return row === undefined ? undefined : { row, column };
+}
+
 export class HeatSection {
   readonly root: HTMLElement;
   /** What to ask the server for. The page's address keeps it. */
-  readonly query: URLSearchParams = queryOf(location.hash.slice(1));
+  query: URLSearchParams = queryOf(location.hash.slice(1));
   readonly #onQuery: () => void;
   readonly #canvas = element("canvas", { tabindex: "0", role: "img", "aria-label": HELP });
   readonly #keys = box("keys");
   readonly #times = box("times");
   readonly #highlight = box("highlight");
+  readonly #period = box("period");
   readonly #message = box("message");
   readonly #detail = box("detail");
   readonly #legend = box("legend");
   readonly #reset = button("All keys", "Show all keys", () => this.#zoom());
   #map: HeatMap = { metric: "writes", rows: [], bounds: [], columns: [] };
+  /** Says why there is no map of the chosen metric and window. */
+  #absence: string | undefined;
   #selected: Cell | undefined;
   #dragRow: number | undefined;
 
@@ -78,7 +99,7 @@ export class HeatSection {
     this.#reset.hidden = !this.query.has("from");
     const note = box("note", soft("drag over rows or double-click to zoom"), this.#reset);
     const choices = [this.#choice("metric", METRICS), this.#choice("window", WINDOWS)];
-    const plot = box("plot", this.#canvas, this.#highlight, this.#message);
+    const plot = box("plot", this.#canvas, this.#highlight, this.#period, this.#message);
     this.root = element(
       "section",
       { id: "heat" },
@@ -90,7 +111,36 @@ export class HeatSection {
   }
 
   show(map: HeatMap): void {
-    this.#map = map;
+    this.#selected &&= sameCell(this.#map, map, this.#selected);
+    [this.#map, this.#absence] = [map, undefined];
+    this.#draw();
+  }
+
+  /** A map that is shown stays, because it is of the chosen metric. */
+  showFailure(): void {
+    this.#absence &&= "This map cannot be loaded now.";
+    this.#draw();
+  }
+
+  /** The old map must not pass for that of another metric or window. */
+  #forget(): void {
+    const metric = this.query.get("metric") as HeatMetric;
+    [this.#map, this.#absence] = [{ metric, rows: [], bounds: [], columns: [] }, "Loading…"];
+    this.#selected = undefined;
+    this.#draw();
+  }
+
+  #readAddress(address: string): void {
+    this.query = queryOf(address);
+    for (const input of this.root.querySelectorAll("input"))
+      input.checked = this.query.get(input.name) === input.value;
+    this.#reset.hidden = !this.query.has("from");
+    this.#forget();
+    this.#onQuery();
+  }
+
+  #draw(): void {
+    const map = this.#map;
     this.root.dataset["metric"] = map.metric;
     paint(this.#canvas, map);
     update(this.#keys, ...keyLabels(map, Math.floor((this.#keys.clientWidth - 10) / 6.7)));
@@ -102,7 +152,7 @@ export class HeatSection {
       map.columns.length === 0
         ? "No history yet. The placement leader takes a sample every few seconds."
         : `No ${METRICS[map.metric].toLowerCase()} reported in this period.`;
-    update(this.#message, ...(max === 0 ? [message] : []));
+    update(this.#message, ...(max === 0 ? [this.#absence ?? message] : []));
     this.#select(this.#selected);
   }
 
@@ -112,6 +162,7 @@ export class HeatSection {
       input.checked = this.query.get(name) === value;
       input.addEventListener("change", () => {
         this.query.set(name, value);
+        this.#forget();
         this.#onQuery();
       });
       return element("label", {}, input, label);
@@ -121,7 +172,10 @@ export class HeatSection {
 
   #listen(): void {
     const canvas = this.#canvas;
-    const redraw = (): void => this.show(this.#map);
+    const redraw = (): void => this.#draw();
+    addEventListener("hashchange", ({ newURL }) =>
+      this.#readAddress(new URL(newURL).hash.slice(1)),
+    );
     new ResizeObserver(redraw).observe(canvas);
     matchMedia("(prefers-color-scheme: dark)").addEventListener("change", redraw);
     canvas.addEventListener("pointermove", (event) => this.#select(this.#cellAt(event)));
@@ -134,7 +188,9 @@ export class HeatSection {
     canvas.addEventListener("pointerup", (event) => {
       const { row } = this.#cellAt(event);
       const from = this.#dragRow ?? row;
-      if (from !== row) this.#zoom([Math.min(from, row), Math.max(from, row)]);
+      if (from === row) return;
+      this.#select(undefined);
+      this.#zoom([Math.min(from, row), Math.max(from, row)]);
     });
     canvas.addEventListener("lostpointercapture", () => (this.#dragRow = undefined));
     canvas.addEventListener("mouseleave", () => this.#select(undefined));
@@ -180,6 +236,7 @@ export class HeatSection {
     const [row, column] = [rows[cell.row], columns[cell.column]];
     const value = column?.values[cell.row] ?? 0;
     this.#highlight.hidden = selected === undefined || row === undefined;
+    this.#period.hidden = selected === undefined || column === undefined;
     if (row === undefined || column === undefined || (selected === undefined && value === 0)) {
       update(this.#detail);
       return;
@@ -187,12 +244,15 @@ export class HeatSection {
     const from = this.#dragRow ?? cell.row;
     this.#highlight.style.top = percent(Math.min(from, cell.row) / rows.length);
     this.#highlight.style.height = percent((Math.abs(from - cell.row) + 1) / rows.length);
+    const [left, right] = [column.startMs, column.endMs].map((ms) => positionOf(this.#map, ms));
+    this.#period.style.left = percent(left!);
+    this.#period.style.width = percent(right! - left!);
     const period = `${clock(column.startMs)} to ${clock(column.endMs)}`;
     update(
       this.#detail,
       soft(selected === undefined ? "Highest now" : period),
       element("strong", {}, FORMATS[metric](value)),
-      row.key === undefined ? keyRange(row) : oneKey(row.key),
+      row.key === undefined ? keyRange(row) : oneKey(row.key, row.isPrefix),
       soft(row.regions === 1 ? `region ${row.firstRegion}` : plural(row.regions, "region")),
     );
   }
@@ -214,7 +274,6 @@ export class HeatSection {
       this.query.set("to", last);
     }
     this.#reset.hidden = first === undefined;
-    this.#select(undefined);
     this.#onQuery();
   }
 }

@@ -109,6 +109,7 @@ function show(overview: Overview, map: HeatMap): void {
 
 function showFailure(error: unknown, local: Members | undefined): void {
   main.classList.add("stale");
+  heat.showFailure();
   update(members, ...(local?.members.map(memberBadge) ?? []));
   const after = ["retrying"];
   if (updatedMs !== undefined) {

@@ -140,8 +140,8 @@ export function regionsSection({ regions, unhealthyRegions }: Overview): Section
 }
 
 function peerBadge({ store, role, state }: PeerRow): HTMLElement {
-  if (state !== "up") return badge(state === "down" ? "bad" : "warn", `${store} ${state}`);
-  return badge("plain", role === "follower" ? String(store) : `${store} ${role}`);
+  if (state !== "up") return badge(state === "down" ? "bad" : "warn", `store ${store}: ${state}`);
+  return badge("plain", role === "follower" ? `store ${store}` : `store ${store}: ${role}`);
 }
 
 export function operatorsSection({ operators, finishedOperators }: Overview): SectionContent {

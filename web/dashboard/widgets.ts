@@ -20,8 +20,13 @@ export function keyRange({ start, end }: Record<"start" | "end", string>): HTMLE
   return element("span", { class: "range" }, key(start, "start"), soft(" → "), key(end, "end"));
 }
 
-export const oneKey = (text: string): HTMLElement =>
-  element("span", { class: "range" }, soft("key "), element("code", {}, text));
+export const oneKey = (text: string, isPrefix = false): HTMLElement =>
+  element(
+    "span",
+    { class: "range" },
+    soft(isPrefix ? "keys that begin with " : "key "),
+    element("code", {}, text),
+  );
 
 /** `fraction` and `mark` are from 0 to 1. */
 export function bar(fraction: number, tone: Tone, mark?: number): HTMLElement {

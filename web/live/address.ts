@@ -4,6 +4,7 @@
  */
 import { type ReadPlay, readPlay, writePlay } from "../../sim/frontends/live/play.ts";
 import { element } from "../picture/element.ts";
+import type { Engine } from "./engine.ts";
 import type { Live, Place } from "./live.ts";
 
 /** Some programs truncate longer URLs. */
@@ -79,6 +80,16 @@ export function readAddress(address: string): ReadAddress {
   const read: ReadPlay =
     text === undefined ? { ok: false, problem: "the address is damaged" } : readPlay(text);
   return { type: "play", read, atUs: timeOf("at"), untilUs: timeOf("until") };
+}
+
+/** Begins a branch at `address`, if it holds a run. Returns what is wrong with it. */
+export function openAddress(engine: Engine, address: ReadAddress): string | undefined {
+  if (address.type === "nothing") return undefined;
+  const { read, atUs, untilUs } = address;
+  if (!read.ok) return `The address cannot be played: ${read.problem}`;
+  const endUs = Math.max(atUs, untilUs, read.play.actions.at(-1)?.atUs ?? 0);
+  engine.begin(read.play, endUs, false, atUs);
+  return undefined;
 }
 
 /** Encodes text as base64url. */

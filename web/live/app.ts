@@ -11,7 +11,7 @@ import { clockText } from "../picture/scene.ts";
 import { serverAt } from "../picture/state.ts";
 import { themeButton } from "../picture/theme.ts";
 import { ALL } from "../picture/view.ts";
-import { addressKeeper, programOf } from "./address.ts";
+import { addressKeeper, openAddress, programOf, readAddress } from "./address.ts";
 import { builder } from "./builder.ts";
 import { consoleWidget } from "./console.ts";
 import { userActionsWidget } from "./user-actions.ts";
@@ -252,7 +252,23 @@ export function appOf(engine: Engine, first: Picture, scenarios: readonly string
     const isButton = target instanceof Element && target.closest("button[type=button]") !== null;
     if (isButton && detail > 0) stage.surface.canvas.focus();
   });
-  addEventListener("hashchange", () => location.reload());
+  // The first click of a double click has changed what a server's button does.
+  document.addEventListener(
+    "click",
+    (event) => {
+      const { target, detail } = event;
+      if (detail > 1 && target instanceof Element && target.matches(".node button"))
+        event.stopImmediatePropagation();
+    },
+    { capture: true },
+  );
+  // The page may have written its own address again by now, so only the event has the new one.
+  addEventListener("hashchange", ({ newURL }) => {
+    const problem = openAddress(engine, readAddress(new URL(newURL).hash.slice(1)));
+    if (problem !== undefined) say(problem, true);
+    stage.moved();
+    tell();
+  });
   addEventListener("beforeunload", (event) => {
     if (engine.hasOtherWork) event.preventDefault();
   });

@@ -1,5 +1,5 @@
 /** Entry point of the live page: starts the embedded worker and the UI. */
-import { firstAddress, readAddress } from "./address.ts";
+import { firstAddress, openAddress, readAddress } from "./address.ts";
 import { type App, appOf } from "./app.ts";
 import { Engine, WARM_US } from "./engine.ts";
 import type { Reply, WorkerRequest } from "./messages.ts";
@@ -48,9 +48,7 @@ function main(): void {
     if (picture === undefined) return;
     app = appOf(engine, picture, scenarios);
     engine.taken(0);
-    if (address.type === "play" && !address.read.ok) {
-      app.say(`The address cannot be played: ${address.read.problem}`);
-    }
+    if (refusal !== undefined) app.say(refusal);
   };
   const employ = (): Worker => {
     const made = new Worker(program);
@@ -74,13 +72,9 @@ function main(): void {
     FIRST_SPEED,
   );
 
-  if (address.type === "play" && address.read.ok) {
-    const { play } = address.read;
-    const { atUs, untilUs } = address;
-    engine.begin(play, Math.max(atUs, untilUs, play.actions.at(-1)?.atUs ?? 0), false, atUs);
-  } else {
+  const refusal = openAddress(engine, address);
+  if (address.type === "nothing" || refusal !== undefined)
     engine.begin({ cluster: FIRST_PLAN, actions: [] }, WARM_US, true);
-  }
   engine.speed(FIRST_SPEED);
 }
 

@@ -68,7 +68,9 @@ export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
       view.beginUs = engine.atUs - length / 2;
       view.endUs = view.beginUs + length;
     }
-    engine.look(view.beginUs, view.endUs);
+    // The page holds only the time that it asks for, and a search covers the whole run.
+    if (view.search.trim() === "") engine.look(view.beginUs, view.endUs);
+    else engine.look(Math.min(0, view.beginUs), Math.max(engine.edgeUs, view.endUs));
     surface.draw();
   };
   const reveal = (): void => {
@@ -176,6 +178,7 @@ export function stageOf(engine: Engine, first: Picture, ears: Ears): Stage {
     seek(text) {
       view.search = text;
       matches = search(scene, text);
+      settle();
       ears.moved();
     },
   };

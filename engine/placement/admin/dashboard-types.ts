@@ -178,6 +178,8 @@ export interface HeatRow {
   readonly end: string;
   /** Set if the row is one key, or the long keys that begin with it. */
   readonly key?: string;
+  /** Set in the second case. */
+  readonly isPrefix?: true;
   readonly regions: number;
   readonly firstRegion: number;
 }

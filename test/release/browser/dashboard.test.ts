@@ -75,10 +75,11 @@ function record(
   borders: readonly Key[],
   hot: number,
   keys: readonly string[] = [],
+  otherKeys: number = 0,
 ): void {
   const starts = [Key(""), ...borders];
   const ranges = starts.map((start, i) => ({ start, load: [0, 0, i === hot ? 100 : 0, 0, 1] }));
-  const writes = keys.map((key) => ({ key: Key(key), bytes: 1 }));
+  const writes = keys.map((key) => ({ key: Key(key), bytes: 1, otherKeys }));
   const times = { startMs: period * SAMPLE_MS, endMs: (period + 1) * SAMPLE_MS };
   // A split gives the old region's id to another range.
   const ids = starts.map((_, i) => 10 * period + i);
@@ -89,6 +90,9 @@ test("stores that have not reported are not up, and their data has no size yet",
   await shows("#status p", "It is not known whether the data in 300 of 300 regions is served.");
   await shows(".totals", /Stores up0of 3.*Dataunknown/);
   await shows("#stores", "Unknown");
+  for (const region of model.regions) region.size = 2 ** -20;
+  model.run(60_000);
+  await shows(".totals", "Data0 B");
   for (const region of model.regions) region.size = 1 / 512;
   model.run(60_000);
   await shows("#status p", "All data is served.");
@@ -111,6 +115,7 @@ test("the banner says first whether the data is served, and what one more loss w
   model.stores[2]!.alive = false;
   model.run(4500);
   await shows("#status", "DegradedAll data is served.store 3");
+  await shows("#regions", "store 3: down");
   members[2] = { ...members[2]!, reachable: false, problem: "is unreachable" };
   await shows(
     "#survival",
@@ -174,6 +179,49 @@ test("Enter zooms in until one row is left", async () => {
   }
   await shows(".keys", /^zoom\/26$/);
   await page.click("text=All keys");
+});
+
+test("a key of batches gets all its requests and a label, and cut keys are no key", async () => {
+  const others = Array.from({ length: 95 }, (_, i) => `item/${100 + i}`);
+  for (let period = 200; period < 202; period++)
+    record(period, [], 0, [...others, ...Array<string>(5).fill("item/137x")].sort(), 9);
+  await shows(".detail", "50/skey item/137x");
+  await shows(".keys code", /^item\/137x$/);
+  record(400, [], 0, Array<string>(50).fill("p".repeat(144)), 9);
+  await shows(".detail", /100\/skeys that begin with p+…p+…region/);
+});
+
+test("the keyboard's selection is marked and outlasts a zoom, and a pasted address opens", async () => {
+  const borders = Array.from({ length: 30 }, (_, i) => Key(`zoom/${10 + i}`));
+  for (const period of [600, 601]) record(period, borders, 17);
+  const page = await shows(".detail", "zoom/26 → zoom/27");
+  await page.mouse.move(0, 0);
+  for (const key of ["ArrowLeft", "ArrowDown"]) await page.locator("canvas").press(key);
+  const [selected, mark] = [
+    await page.textContent(".detail"),
+    await page.locator(".period").boundingBox(),
+  ];
+  const plot = (await page.locator("canvas").boundingBox())!;
+  assert.ok(Math.abs(mark!.x - (plot.x + (plot.width * 10) / 12)) < 2, "the last period but one");
+  await page.locator("canvas").press("Enter");
+  await until(page, `document.querySelector(".keys").children.length === 9`);
+  assert.is(await page.textContent(".detail"), selected);
+  const zoomed = page.url();
+  await page.click("text=All keys");
+  await page.check("[value=size]");
+  await shows(".keys", "start");
+  await page.goto(zoomed);
+  await shows(".keys", /^zoom\/23/);
+  assert.ok(await page.isChecked("[value=writes]"));
+});
+
+test("without an answer, the old map does not pass for that of another metric", async () => {
+  refusal = { paths: /api/, status: 503, body: "none is elected" };
+  const page = await shows("#updated", "stale");
+  await shows(".legend", "100/s");
+  await page.check("[value=reads]");
+  await shows(".message", "This map cannot be loaded now.");
+  assert.is(await page.textContent(".caption"), "");
 });
 
 test("a failure names its cause", async () => {

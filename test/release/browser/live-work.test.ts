@@ -78,6 +78,34 @@ played("no click or key undoes work, and each branch is listed once", async (sta
 });
 
 played(
+  "a pasted address opens, a search covers the run, and a double click acts once",
+  async (stage) => {
+    const { page, complaints } = await stage.live(runOf(QUIET, [put(0)], 3_000_000));
+    await has(page, ".deeds", "put k100");
+    // The page's own address replaces the pasted one before the page hears of it.
+    await page.evaluate(`{
+    const own = location.hash;
+    location.hash = ${JSON.stringify(runOf(QUIET, [put(1, "early")], 20_000_000))};
+    history.replaceState(null, "", own);
+  }`);
+    await has(page, "#time", "20.000");
+    await has(page, ".deeds", "put k101");
+    await until(page, `location.hash.startsWith("#at=20000000")`);
+    assert.match(String(await page.getByLabel("Earlier branches").textContent()), "put k100");
+    await page.locator("#search").fill("k101");
+    await has(page, "#story", "k101");
+    await page.locator("#search").press("Enter");
+    await until(page, `Number.parseFloat(document.querySelector("#time").textContent) < 3`);
+    await goTo(page, 20_000_000);
+    await page.getByLabel("Crash store 2").dblclick();
+    await says(page, "store 2", "down");
+    assert.is(await page.locator(".deeds li").count(), 2);
+    assert.ok((await page.getByLabel("value", { exact: true }).boundingBox())!.width > 200);
+    assert.equal(complaints, []);
+  },
+);
+
+played(
   "a long run is kept whole by its address, by Save and by the browser's copy",
   async (stage) => {
     const puts = Array.from({ length: 50 }, (_, i) => put(i, i < 25 ? "v" : "v".repeat(2000)));

@@ -38,7 +38,11 @@ class Recording {
         interval: { startTimestamp: 1, endTimestamp: 2 },
         queryStats: pdpb.QueryStats.make({ put: keys.length }),
       });
-      const writeSamples = keys.map((key) => ({ key: encodeMemcomparable(Key(key)), bytes: 1 }));
+      const writeSamples = keys.map((key) => ({
+        key: encodeMemcomparable(Key(key)),
+        bytes: 1,
+        otherKeys: 0,
+      }));
       const load = pdpb.LoadReport.make({ writeSamples });
       this.#meter.record(pdpb.StoreHeartbeatRequest.make({ stats, load }), registry, startMs);
     }
