@@ -65,6 +65,7 @@ export const caller: Caller = {
     const { source = currentLine(), writers = [] } = inside.getStore() ?? {};
     return [source, ...writers.filter((line) => line !== source)];
   },
+  call: () => inside.getStore()?.call,
   isEmbedded: () => inside.getStore()?.isEmbedded === true,
 };
 

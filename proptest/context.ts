@@ -8,7 +8,7 @@ import { overrideHost } from "../client/node/override.ts";
 import { backUpToNowhere } from "../embedded/backup.ts";
 import { type ConnectedProcess, CONNECTION } from "../sim/frontends/proptest/process.ts";
 import { lifeOf } from "../sim/frontends/proptest/supervisor.ts";
-import type { CallLine } from "../sim/frontends/proptest/calls/reached.ts";
+import type { CallLine, CollectionCall } from "../sim/frontends/proptest/calls/reached.ts";
 import type { Asked } from "./ambience.ts";
 import type { CallStack } from "./callers.ts";
 import { databaseKeys } from "./database-keys.ts";
@@ -27,6 +27,8 @@ export interface Inside {
   readonly refuse: (problem: string) => Error | undefined;
   /** Where the program has made the client's call that is running. */
   readonly stack?: CallStack;
+  /** The call of a collection that is running, as in `put() of a collection`. */
+  readonly call?: CollectionCall;
   /** The lines through which the program has made that call. */
   readonly source?: CallLine;
   /** During a commit, the lines that have written in its transaction. */

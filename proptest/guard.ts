@@ -24,7 +24,9 @@ import type { Watch } from "../sim/frontends/proptest/simulation.ts";
 import { lifeOf } from "../sim/frontends/proptest/supervisor.ts";
 import { watchListeners } from "./process-listeners.ts";
 import { keepRealProcess, trapRealProcess } from "./real-process.ts";
+import { recordCollectionCalls } from "./report/collections.ts";
 import { errorText, messageOf } from "./report/text.ts";
+import { DEFAULT_TIME_ZONE, holdTimeZone } from "./time-zone.ts";
 import { trapUncaughtErrors } from "./uncaught.ts";
 import { simulated } from "./virtual.ts";
 import type { SimulatedProcess, Simulation } from "../sim/frontends/proptest/first-process.ts";
@@ -56,6 +58,7 @@ const asked: Asked = (...given) => inside.getStore()?.asked(...given);
 trapRealProcess();
 trapNamedImports(asked);
 routeCalls();
+recordCollectionCalls();
 
 /** Watches one simulation until `end`. */
 export class Guard implements Watch {
@@ -64,6 +67,7 @@ export class Guard implements Watch {
   readonly #turns = new Turns((call) => this.#catch(whyNot(call)));
   readonly #restoreProcess = keepRealProcess(this.#turns);
   readonly #removeListeners = watchListeners(this.#turns);
+  readonly #releaseZone: () => void;
   #caught: Error | undefined;
   #note: Simulation["note"] | undefined;
   readonly #processes: SimulatedProcess[] = [];
@@ -72,7 +76,8 @@ export class Guard implements Watch {
   /** The world runs a few milliseconds beyond the program. Errors of that time do not count. */
   #phase: "running" | "last turn" | "over" = "running";
 
-  constructor(ambient: Ambient, onTurn?: () => void) {
+  constructor(ambient: Ambient, onTurn?: () => void, timeZone: string = DEFAULT_TIME_ZONE) {
+    this.#releaseZone = holdTimeZone(timeZone);
     this.#ambient = ambient;
     this.#onTurn = onTurn;
     trapNamedImports(asked);
@@ -86,7 +91,7 @@ export class Guard implements Watch {
     disposeModules(this.simulation);
     this.#removeListeners();
     this.#restoreProcess();
-    guards.delete(this);
+    if (guards.delete(this)) this.#releaseZone();
     if (guards.size === 0) for (const one of undo.splice(0).reverse()) one();
   }
 

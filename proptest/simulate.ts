@@ -29,6 +29,7 @@ import { noteRun } from "./unreached.ts";
 import { problemOfInvariant } from "./report/invariant.ts";
 import { Review } from "./report/review.ts";
 import { correctStacks } from "./source-lines.ts";
+import { DEFAULT_TIME_ZONE, problemOfTimeZone, unchangedTimeZone } from "./time-zone.ts";
 import { isSkip } from "./skips.ts";
 import type { Snapshot } from "../client/core/reads/snapshot.ts";
 import { asResult } from "./results.ts";
@@ -53,6 +54,8 @@ export interface SimulationOptions extends Options {
    * names the line. `simulate` maps them to `nowMs`, `sleep` and `random`.
    */
   readonly ambient?: Ambient | undefined;
+  /** The zone of local dates during the run, such as `Europe/Berlin`. Default `UTC`. */
+  readonly timeZone?: string | undefined;
   /** Path of an HTML timeline, written if the run fails. */
   readonly html?: string | undefined;
   /** Counts the outcomes and conditions that the run reaches, if it passes. */
@@ -100,6 +103,7 @@ export const OPTION_NAMES: readonly string[] = [
   "setup",
   "invariant",
   "ambient",
+  "timeZone",
   "html",
   "coverage",
   "plugins",
@@ -125,11 +129,15 @@ export async function simulateOnce<T>(
   { decisionLog = createDecisionLog(), onTarget, needsReport = true, skipsTime }: Internals,
 ): Promise<SimulationResult<T>> {
   refuseNullOptions("simulate()", options);
-  const { setup, invariant, html, coverage, ambient = "refuse", plugins = {}, ...given } = options;
+  const { setup, invariant, html, coverage, ambient = "refuse", plugins = {}, ...rest } = options;
+  const { timeZone = DEFAULT_TIME_ZONE, ...given } = rest;
   refuseUnknownOptions("simulate()", given, OPTION_NAMES);
   const whole = completed(given);
   const problem =
-    problemOf(whole) ?? problemOfAmbient(ambient) ?? problemOfInvariant(invariant, whole);
+    problemOf(whole) ??
+    problemOfAmbient(ambient) ??
+    problemOfTimeZone(timeZone) ??
+    problemOfInvariant(invariant, whole);
   if (problem !== undefined) throw new TypeError(problem);
   if (coverage !== undefined && !(coverage instanceof Coverage))
     throw new TypeError("coverage must be made by new Coverage()");
@@ -137,7 +145,7 @@ export async function simulateOnce<T>(
     Object.entries(plugins).map(([name, one]) => [name, validatePlugin(`plugins.${name}`, one)]),
   );
   const series = beginRun(body);
-  const guard = new Guard(ambient, () => series.showIfDue());
+  const guard = new Guard(ambient, () => series.showIfDue(), timeZone);
   const reviewer = new Review(guard, invariant);
   let run: SimulationRun<T>;
   try {
@@ -179,6 +187,7 @@ export async function simulateOnce<T>(
   }
   series.noteFailure();
   if (needsReport && options.schedule === undefined) noteRun(options.faults, "failed");
+  problems.push(...unchangedTimeZone(timeZone));
   const cause = failure?.cause ?? thrown;
   correctStacks(cause);
   if (html !== undefined && run.picture !== undefined) {

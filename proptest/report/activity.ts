@@ -78,6 +78,10 @@ export interface Activity {
   repeats?: Activity | undefined;
   /** For a call on the client, the transaction whose function has made it. */
   within?: Activity | undefined;
+  /** Set if the program has got an error from it. */
+  hasFailed?: boolean;
+  /** For a failed call of a collection, the activity that shows the error, unless it is hidden. */
+  failedIn?: Activity | undefined;
   /** The timestamp of all its reads, if they share one. */
   readTs?: bigint;
   /** The start timestamps under which a transaction may have committed. */

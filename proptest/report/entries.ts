@@ -1,9 +1,10 @@
 /** Merges a program's activities into the log of its run. Each stands where it has ended. */
 import { formatLine, type Line, seconds } from "../../sim/base/trace/trace.ts";
 import { transactionAuthors } from "../../sim/checkers/authors.ts";
+import { faultSources } from "../../sim/frontends/proptest/calls/process-faults.ts";
 import { commitLines } from "../../sim/frontends/proptest/story.ts";
 import type { World } from "../../sim/kernel/world.ts";
-import { sourceOf } from "../callers.ts";
+import { type CallStack, sourceOf } from "../callers.ts";
 import { type Activity, isWrite } from "./activity.ts";
 import type { Concern } from "./concern.ts";
 import { describeSteps } from "./steps.ts";
@@ -14,6 +15,8 @@ export interface Entry {
   /** The same before it was formatted. */
   readonly logged: Line;
   readonly activity?: Activity;
+  /** For a fault at a request, where the program has made the call. */
+  readonly stack?: CallStack | undefined;
   /** Set if the run's own log has no line for the activity. */
   readonly isAdded?: boolean;
   /** Set if the program has not learned the outcome of a commit. */
@@ -61,7 +64,13 @@ export function entriesOf(
     ...(before.get(index) ?? []),
     ...(hiddenLines.has(line)
       ? []
-      : [atLine.get(line) ?? { line: formatLine(line), logged: line }]),
+      : [
+          atLine.get(line) ?? {
+            line: formatLine(line),
+            logged: line,
+            stack: faultSources(world).get(line),
+          },
+        ]),
   ]);
   return [...merged, ...(before.get(lines.length) ?? [])];
 }
@@ -74,7 +83,9 @@ export function loggedWithDetails(entry: Entry, versions: Versions): Line {
   return { ...entry.logged, text: [entry.logged.text, ...details].join("\n") };
 }
 
-function headOf({ kind, state, steps }: Activity): string {
+function headOf(activity: Activity): string {
+  const { kind, state, steps } = activity;
+  if ("failedIn" in activity) return "call fails";
   if (kind === "call") return "call outside a transaction";
   if (kind !== "transaction") return kind;
   if (state === "open") return "transaction that never reaches its commit";
@@ -96,11 +107,14 @@ function relationsOf(activity: Activity, versions: Versions): string[] {
 
 /** The entry's line, and below it the source, the steps and the true outcome of its activity. */
 export function linesOf(
-  { line, activity, isUncertain }: Entry,
+  { line, activity, isUncertain, stack: struck }: Entry,
   versions: Versions,
   concern?: Concern,
 ): string[] {
-  if (activity === undefined) return [line];
+  if (activity === undefined) {
+    const source = struck && sourceOf(struck);
+    return source === undefined ? [line] : [line, `${INDENT}in ${source}`];
+  }
   const { begunUs, isolation, stack } = activity;
   const [name, source] = [versions.nameOf(activity), stack && sourceOf(stack)];
   const level = isolation === undefined ? "" : ` (${isolation} isolation)`;

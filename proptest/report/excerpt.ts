@@ -3,6 +3,7 @@ import type { Key } from "../../engine/base/bytes.ts";
 import { counted } from "../../sim/base/labels.ts";
 import { increment } from "../../sim/frontends/proptest/calls/targets.ts";
 import { isUndetermined } from "../../sim/frontends/proptest/story.ts";
+import { sourceOf } from "../callers.ts";
 import { type Activity, keysOf, writtenBy } from "./activity.ts";
 import type { Concern } from "./concern.ts";
 import { type Entry, linesOf } from "./entries.ts";
@@ -13,6 +14,8 @@ import type { Versions } from "./versions.ts";
 /** Weights on the scale of `Concern`. The faults of a run share theirs. */
 const FAULTS = 24;
 const UNCERTAIN = 6;
+/** For the last call that has failed at each line of the program. Earlier lines count less. */
+const FAILED = 12;
 const LAST = 8;
 /** For a note, and the activities next to it. */
 const NOTED = 0.5;
@@ -96,6 +99,7 @@ function weightsOf(entries: readonly Entry[], versions: Versions, concern: Conce
     entries.flatMap(({ activity }) => activity ?? []).filter(hasEffect),
   );
   let later = 0;
+  const failedAt = new Set<string | undefined>();
   // The latest accesses of a key count most, so that one busy key does not fill the room.
   const weigh = (keys: readonly Key[], counts: Map<Key, number>): number =>
     [...new Set(keys)].reduce(
@@ -112,6 +116,10 @@ function weightsOf(entries: readonly Entry[], versions: Versions, concern: Conce
         hasEffect(activity) ? weigh(writtenBy(activity), writes) : 0,
         REPLACED * weigh(replaced, new Map()),
       );
+    }
+    if (activity?.hasFailed === true) {
+      const source = activity.stack && sourceOf(activity.stack);
+      if (!failedAt.has(source)) weights[i]! += FAILED / failedAt.add(source).size;
     }
     if (activity !== undefined || isOwn(entry)) weights[i]! += LAST / (later += 1);
     if (entries.slice(Math.max(0, i - 1), i + 2).some(isOwn) && (activity || isOwn(entry)))

@@ -25,7 +25,7 @@ export class Recording {
   ended: object | undefined;
   #order = 0;
   /** An error passes through several calls, and is shown at the innermost. */
-  readonly #shownErrors = new WeakSet<object>();
+  readonly #shownErrors = new WeakMap<object, Activity | undefined>();
 
   constructor(world: World) {
     this.world = world;
@@ -59,16 +59,26 @@ export class Recording {
     activity.last = this.#now();
   }
 
-  /** True only the first time that it is asked about an error. */
-  isNewError(error: unknown): boolean {
+  /** True only the first time that it is asked about an error, which `activity` then shows. */
+  isNewError(error: unknown, activity?: Activity): boolean {
     if (typeof error !== "object" || error === null) return true;
-    const isNew = !this.#shownErrors.has(error);
-    this.#shownErrors.add(error);
-    return isNew;
+    if (this.#shownErrors.has(error)) return false;
+    this.#shownErrors.set(error, activity);
+    return true;
   }
 
   addError(activity: Activity, what: string, error: unknown): void {
+    activity.hasFailed = true;
+    if (typeof error === "object" && error !== null) this.#shownErrors.set(error, activity);
     this.add(activity, { type: "remark", text: () => `${what} threw ${errorText(error)}` });
+  }
+
+  /** The error may have come from a transaction of the library, which no report shows. */
+  addFailedCall(process: string, stack: CallStack, what: string, error: unknown): void {
+    if (this.ended !== undefined) return;
+    const failedIn = this.#shownErrors.get(error as object);
+    const activity = Object.assign(this.begin("call", process, {}, stack), { failedIn });
+    this.addError(activity, what, error);
   }
 
   /** Call it when a read begins, and its result when the read has ended. */

@@ -17,6 +17,7 @@ import { sourceOf } from "../callers.ts";
 import { inside } from "../context.ts";
 import type { Guard } from "../guard.ts";
 import { type Activity, isLibrarys, keysOf, writtenBy } from "./activity.ts";
+import { recordings } from "./collections.ts";
 import { Concern, lastReadsOf } from "./concern.ts";
 import { describeCycle, findCycle } from "./cycles.ts";
 import { entriesOf, linesOf, loggedWithDetails } from "./entries.ts";
@@ -69,6 +70,7 @@ export class Review implements Reviewer, Explainer {
 
   start(world: World): void {
     const recording = (this.#recording = new Recording(world));
+    recordings.set(this.#guard.simulation, recording);
     on(world, COMMIT_ARCHIVED, (_, { commitTs }) => {
       this.#appliedUs.getOrInsert(commitTs, world.timeUs);
     });
@@ -203,7 +205,9 @@ export class Review implements Reviewer, Explainer {
 
   /** The library's own transactions are hidden, unless one has broken the invariant. */
   #usersWork(brokenTs: bigint): Record<"activities" | "hidden", readonly Activity[]> {
-    const all = this.#recording.activities.filter(({ steps }) => steps.length > 0);
+    const all = this.#recording.activities.filter(
+      ({ steps, failedIn }) => steps.length > 0 && (failedIn === undefined || isLibrarys(failedIn)),
+    );
     const versions = new Versions(this.#recording.world, all);
     const { activities = [], hidden = [] } = Object.groupBy(all, (one) =>
       isLibrarys(one) && versions.commitTsOf(one) !== brokenTs ? "hidden" : "activities",

@@ -119,7 +119,7 @@ export function recordTransaction(
       return await withContext({ writers: [...writers] }, () => proceed(...args));
     } catch (error) {
       // The log has a line for a failed commit.
-      recording.isNewError(error);
+      recording.isNewError(error, activity);
       throw error;
     } finally {
       recording.setState(activity, "ended");

@@ -9,6 +9,8 @@ import { type EventType, eventType, type PerRun, perRun } from "../../kernel/run
 import type { World } from "../../kernel/world.ts";
 import { clientKeyText } from "../../base/trace/key-text.ts";
 import { withStoreNames } from "../../kernel/names.ts";
+import { callFaults } from "./calls/call-faults.ts";
+import { describeLibraryWork, requestOf } from "./calls/requests.ts";
 import { namesStores } from "./store-names.ts";
 import { type Line, narrateNow } from "../../base/trace/trace.ts";
 import { transactionAuthors } from "../../checkers/authors.ts";
@@ -133,7 +135,10 @@ function shortened(
 /** No answer has come to a call of the process `name`. */
 export function tellLost(world: World, name: string, to: string, call: TikvCall | PdCall): void {
   const keys = listed(keysOf(call), keyTextIn(world));
-  const what = keys === "" ? call.method : `${call.method} of ${keys}`;
+  const request = requestOf(call);
+  const own = request && describeLibraryWork({ ...request, call: callFaults(world).call });
+  const plain = keys === "" ? call.method : `${call.method} of ${keys}`;
+  const what = own === undefined ? plain : `its ${own}`;
   narrateNow(world, "client", `${name}: no answer from ${to} to ${what}`);
 }
 

@@ -9,7 +9,7 @@ import { type Draw, drawingFaults } from "./draws.ts";
 import { drawingExcess } from "./excess.ts";
 import { HeldWrites } from "./held-writes.ts";
 import { noteUse } from "./line-uses.ts";
-import type { Reached } from "./reached.ts";
+import type { CollectionCall, Reached } from "./reached.ts";
 import { describeRequest, type Request } from "./requests.ts";
 import { withSweep } from "./sweep.ts";
 import { type Caller, Targets } from "./targets.ts";
@@ -97,11 +97,16 @@ export class CallFaults {
     return this.#caller?.isEmbedded() === true;
   }
 
+  /** The call of a collection that the running code belongs to. */
+  get call(): CollectionCall | undefined {
+    return this.#caller?.call();
+  }
+
   /** Adds what is known of the running code. */
   withCaller(request: Request): Request {
     if (!this.#hasStarted) return request;
     const [source, ...writers] = this.#caller!.lines().map((one) => this.#targets.numberOf(one));
-    return { ...request, source: source!, writers, isEmbedded: this.isEmbedded };
+    return { ...request, source: source!, writers, isEmbedded: this.isEmbedded, call: this.call };
   }
 
   /** Tells the test's coverage of a read, or of a write that has taken effect. */
@@ -124,9 +129,11 @@ export class CallFaults {
         strike.site === target.site &&
         strike.number === target.number,
     );
-    if (planned !== undefined)
-      return { ...planned, strike: { ...planned.strike, request: describeRequest(request) } };
-    return this.#draw(target);
+    const fault =
+      planned === undefined
+        ? this.#draw(target)
+        : { ...planned, strike: { ...planned.strike, request: describeRequest(request) } };
+    return fault && { ...fault, stack: (request.call ?? this.#targets.linesOf(request)[0])?.stack };
   }
 
   noteAccess(client: Client, access: Access): void {

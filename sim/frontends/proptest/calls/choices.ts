@@ -5,6 +5,7 @@
 import type { PlannedFaultEvent } from "../../../base/decisions/schedule.ts";
 import type { CallFaultName } from "../faults.ts";
 import * as shared from "./catalog.ts";
+import type { CallLine } from "./reached.ts";
 import { describeRequest, type Request } from "./requests.ts";
 import type { RequestFault } from "../../../faults/request-fault.ts";
 
@@ -35,6 +36,8 @@ export interface Target extends Pick<RequestFault, "client" | "site" | "number">
 
 export interface AimedFault extends PlannedFaultEvent {
   readonly strike: RequestFault;
+  /** Where the program has made the call. */
+  readonly stack?: CallLine["stack"] | undefined;
 }
 
 export interface Choice extends Pick<RequestFault, "action" | "moment" | "until"> {

@@ -3,16 +3,18 @@
  */
 import { inRange, type Key } from "../../../../engine/base/bytes.ts";
 import type { CallOptions } from "../../../../client/core/ports.ts";
-import { narrateNow } from "../../../base/trace/trace.ts";
+import { type Line, narrateNow } from "../../../base/trace/trace.ts";
 import { exemptHeartbeats } from "../../../checkers/heartbeats.ts";
 import { isGone } from "../../../cluster/targets.ts";
 import { injectFault } from "../../../faults/fault-event.ts";
+import { type PerRun, perRun } from "../../../kernel/run-state.ts";
 import type { Client, World } from "../../../kernel/world.ts";
 import { isReadOrLock, isWrite } from "./catalog.ts";
 import { type CallFaults, callFaults } from "./call-faults.ts";
 import type { AimedFault } from "./choices.ts";
 import { collectWithin } from "./garbage.ts";
 import { type OpenCall, Outage } from "./outage.ts";
+import type { CallLine } from "./reached.ts";
 import { describeRequest, type Request } from "./requests.ts";
 import { type Access, type Condition, pauseClient, type Wait } from "./waits.ts";
 
@@ -23,6 +25,9 @@ const LOCKED_US = 20_000_000;
 const MAX_READS = 100;
 /** Shorter than any lock or default timeout. */
 const EMBEDDED_PAUSE_US = 500_000;
+
+/** By the line of a fault, where the program has made the call that it struck. */
+export const faultSources: PerRun<Map<Line, CallLine["stack"]>> = perRun(() => new Map());
 
 export class ProcessFaults {
   readonly open: Set<OpenCall> = new Set();
@@ -73,12 +78,15 @@ export class ProcessFaults {
   }
 
   /** Logs the fault. Returns false if it can no longer happen. */
-  announce({ name, strike, lastsUs }: AimedFault): boolean {
+  announce({ name, strike, lastsUs, stack }: AimedFault): boolean {
     const [world, client] = [this.#world, this.#client];
     if (!this.#faults.isOn || this.isCutOff || isGone(world, client)) return false;
     if (strike.action === "crash" && client.guest?.crash === undefined) return false;
     this.#faults.noteChange();
-    return injectFault(world, name, strike, lastsUs);
+    const at = world.trace.lines.length;
+    if (!injectFault(world, name, strike, lastsUs)) return false;
+    if (stack !== undefined) faultSources(world).set(world.trace.lines[at]!, stack);
+    return true;
   }
 
   cutOff(fault: AimedFault, onEnd?: () => void): void {

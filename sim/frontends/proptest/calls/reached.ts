@@ -7,6 +7,15 @@ export interface CallLine {
   readonly stack: { readonly stack?: string };
 }
 
+/**
+ * A call of a collection or of its index, which makes requests that the program knows nothing of.
+ */
+export interface CollectionCall {
+  /** As in `put() of a collection`. */
+  readonly text: string;
+  readonly stack: CallLine["stack"];
+}
+
 /** Mutable. Each map says whether the run has reached what it could have reached. */
 export interface Reached {
   /** Such as `commit: undetermined`. */

@@ -12,6 +12,7 @@ import {
 import type { PdCall, TikvCall } from "../../../../engine/protocol/services.ts";
 import { clientKeyText } from "../../../base/trace/key-text.ts";
 import { isDefinitionKey } from "../collection-keys.ts";
+import type { CollectionCall } from "./reached.ts";
 
 export type RequestKind =
   | "timestamp request"
@@ -46,6 +47,7 @@ export interface Request {
   /** For a commit, the numbers of the places that have written in its transaction. */
   readonly writers?: readonly number[];
   readonly isEmbedded?: boolean;
+  readonly call?: CollectionCall | undefined;
   /** The first word of each key. They only name the request in a schedule. */
   readonly tables: readonly string[];
   /** The same with ids masked, because a library may make other ids in each run. */
@@ -178,12 +180,22 @@ export const isLibraryWork = ({ keys, prefixBytes, range }: Request): boolean =>
   keys.length > 0 &&
   keys.every((key) => isDefinitionKey(key.slice(prefixBytes) as Key));
 
+/** Describes a request that the library makes for a collection, in the program's terms. */
+export function describeLibraryWork(request: Request): string | undefined {
+  const { kind, call } = request;
+  if (call !== undefined && (kind === "scan" || isLibraryWork(request)))
+    return `request for ${call.text}`;
+  return isLibraryWork(request) ? "check of a collection's indexes" : undefined;
+}
+
 /** `keyText` gets each key without its keyspace. */
 export function describeRequest(
-  { kind, keys, prefixBytes }: Request,
+  request: Request,
   keyText: (key: Key) => string = clientKeyText,
 ): string {
-  if (keys.length === 0) return kind;
+  const { kind, keys, prefixBytes } = request;
+  const own = describeLibraryWork(request);
+  if (own !== undefined || keys.length === 0) return own ?? kind;
   const named = keys
     .slice(0, NAMED_KEYS)
     .map((key) => keyText(key.slice(prefixBytes) as Key))

@@ -6,7 +6,7 @@ import type { Key } from "../../../../engine/base/bytes.ts";
 import type { Client, World } from "../../../kernel/world.ts";
 import { isWrite } from "./catalog.ts";
 import type { Target } from "./choices.ts";
-import type { CallLine } from "./reached.ts";
+import type { CallLine, CollectionCall } from "./reached.ts";
 import { maskedSiteOf, type Request, siteOf } from "./requests.ts";
 import type { Waits } from "./waits.ts";
 
@@ -14,6 +14,7 @@ import type { Waits } from "./waits.ts";
 export interface Caller {
   /** The line of the call, and for a commit then the lines that have written in its transaction. */
   lines(): readonly CallLine[];
+  call(): CollectionCall | undefined;
   isEmbedded(): boolean;
 }
 
