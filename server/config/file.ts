@@ -128,10 +128,12 @@ function readKey(reading: Reading, path: string, value: unknown): void {
 
 /**
  * A newer TiKV or PD adds keys. In a table of which Rutile uses nothing, an unknown key can have no
- * effect whatever it means, unless it is a line for the top of the file that was appended.
+ * effect whatever it means, unless it is a line for the top of the file that was appended. Another
+ * spelling of a known key is not new.
  */
-function takesAnyKey({ schema, upstream }: Reading, table: string, key: string): boolean {
+function takesAnyKey({ schema, upstream, names }: Reading, table: string, key: string): boolean {
   if (upstream.keys.has(table)) return true;
+  if (names.has(`${table}.${key.toLowerCase().replaceAll("_", "-")}`)) return false;
   const used = [...Object.keys(schema), ...upstream.restricted.keys()];
   return !used.includes(key) && !used.some((path) => path.startsWith(`${table}.`));
 }

@@ -222,9 +222,11 @@ async function checkDeploymentTools({ send, ok, leader, stores: [store] }: Api):
   assert.match(await send("GET /config/pd-server"), '"dashboard-address":"none"');
   const { name } = await ok<{ name: string }>("GET /leader");
   await ok(`POST /members/name/${name}`, { "leader-priority": 3 });
-  assert.match(await send("GET /leader"), '"leader_priority":3');
+  // A follower may not have applied the change yet.
+  const members = async (): Promise<string> => (await fetch(`${leader}/pd/api/v1/members`)).text();
+  assert.match(await members(), /"leader_priority": ?3/);
   await ok(`POST /members/name/${name}`, { "leader-priority": 0 });
-  assert.not.match(await send("GET /leader"), "leader_priority");
+  assert.not.match(await members(), "leader_priority");
   assert.match(await send(`POST /members/name/${name}`, { "leader-priority": 2 ** 31 }), /^400 /);
   await ok("POST /config", { "max-replicas": 4 });
   const removal = await fetch(`${leader}/pd/api/v1/store/${store}`, { method: "DELETE" });

@@ -68,6 +68,15 @@ test("a member that is cut off gets no transfer, which would stop timestamps", (
   }
 });
 
+test("an equal priority moves nothing", () => {
+  const cluster = bootstrapped(3, 4);
+  const first = cluster.leader();
+  for (const id of [first, (first % 3) + 1]) prioritise(cluster, id, 2);
+  const { term } = cluster.stateOf(first).raft;
+  cluster.run(5000);
+  assert.is(cluster.stateOf(first).raft.term, term);
+});
+
 test("a priority needs a member, 32 bits and feature level 14", () => {
   const cluster = bootstrapped();
   assert.match(prioritise(cluster, 7, 1), "member 7 not found");

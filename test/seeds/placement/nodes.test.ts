@@ -153,4 +153,19 @@ test("a region moves although the stores of all its voters are removed at once",
   assert.equal(model.loads().peers, [0, 0, 0, 3, 3, 3]);
 });
 
+test("a slow disk loses the leaders of all stores of its node, unless two nodes are slow", () => {
+  const model = modelOf(3, 6, 12, [1, 2, 3]);
+  const leadersOfFirstNode = (slow: readonly number[]): number => {
+    for (const [i, store] of model.stores.entries())
+      store.stats = () => ({ slowScore: slow.includes(i + 1) ? 100 : 1 });
+    settle(model);
+    const { leaders } = model.loads();
+    return leaders[0]! + leaders[3]!;
+  };
+  assert.equal(
+    [[], [1, 4], [], [4], [1, 2]].map((slow) => leadersOfFirstNode(slow) > 0),
+    [true, false, true, false, true],
+  );
+});
+
 test.run();

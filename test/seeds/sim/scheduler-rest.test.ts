@@ -9,6 +9,8 @@ import { SCENARIOS } from "../../../scenarios/index.ts";
 import { build, DEFAULT_OPTIONS } from "../../../sim/build.ts";
 import { Knowledge } from "../../../sim/parts/scheduler/knowledge.ts";
 import { Member } from "../../../sim/parts/scheduler/member.ts";
+import { ranksProblem } from "../../../sim/parts/scheduler/reports.ts";
+import { MEDIAN } from "../../../sim/base/random.ts";
 import { restProblem } from "../../../sim/parts/scheduler/rest.ts";
 import { ZONES } from "../../../sim/parts/scheduler/scheduler.ts";
 import { keyAt, Stores } from "../../../sim/parts/scheduler/stores.ts";
@@ -74,6 +76,19 @@ test("a full store may keep its leaders, unless it is evicted or slow", () => {
   assert.match(problemWith({ available: 0 }, true), mayNotLead);
   assert.match(problemWith({ available: 0, slowScore: 100 }), mayNotLead);
   assert.match(problemWith({ available: 1, isStopping: true }), mayNotLead);
+});
+
+test("a store that stops is told to prefer a voter to a follower", () => {
+  const { member, rounds, addRegion } = clusterOf(ZONES, { "halt-scheduling": true });
+  addRegion([0, 1, 2]);
+  const rules = (["leader", "voter", "follower"] as const).map((role, i): Rule => {
+    const constraints = [{ key: "zone", op: "in", values: [ZONES[i]!] }] as const;
+    return { ...DEFAULT_RULE, group: "geo", id: role, role, constraints };
+  });
+  const edits = bundleEdits({ id: "geo", index: 1, override: true, rules });
+  member.order({ type: "change_policy", changes: [{ type: "edit_rules", edits }] });
+  rounds();
+  assert.is(ranksProblem(member, MEDIAN), undefined);
 });
 
 test("a move improves a region only if it isolates the voters that are not to be demoted", () => {

@@ -33,6 +33,24 @@ test("another store leads at once, and has the in-memory locks", () => {
   assert.is(rivalLock(cluster), `locked by ${LATE}`);
 });
 
+test("the store that PD ranks best gets the leader", () => {
+  for (const choice of [0, 1]) {
+    const cluster = withLock(3);
+    const { node } = cluster.leaderAt("");
+    const others = cluster.nodes.filter((one) => one !== node);
+    const stores = others.map(({ state }) => state!.identity!.store);
+    const ranges = [{ startKey: "" as Key, ranks: choice === 0 ? [2, 4] : [4, 2] }];
+    const answer = cluster.placement.answer.bind(cluster.placement);
+    cluster.placement.answer = (call) => {
+      const reply = answer(call);
+      if (reply.method !== "StoreHeartbeat") return reply;
+      return { ...reply, response: { ...reply.response, leaderRanks: { stores, ranges } } };
+    };
+    drain(cluster, [node]);
+    assert.is(cluster.leaderAt("").node, others[choice]);
+  }
+});
+
 for (const stores of [1, 3]) {
   test(`in-memory locks survive when all of ${stores} stores stop together`, () => {
     const cluster = withLock(stores);

@@ -120,6 +120,10 @@ export const GROUPS: readonly Group[] = [
     HR1: ["seeds/store/load", "it makes no split that is turned off"],
   }),
   unkept("A check of every run has a rule for it, but no failing seed is kept.", {
+    H11: ["seeds/placement/nodes", "a slow disk"],
+    H12: ["seeds/sim/scheduler-rest", "a store that stops is told"],
+    H13: ["seeds/store/drain", "the store that PD ranks best"],
+    H14: ["seeds/placement/leader-priority", "an equal priority"],
     P40: ["seeds/placement/routes", "a restart of a lone member"],
     P41: ["seeds/placement/routes", "a member without a leader"],
     P42: ["seeds/placement/routes", "waits for the new region of a split"],
