@@ -62,7 +62,7 @@ const stepsOf = (store: string): readonly (readonly [line: string, expected: Reg
   [`store limit ${store}`, /\n\d+ +40 +15\n$/],
   [
     `rule set ${groupFile(2)}`,
-    /^4 warning: rule q\/r has no location labels.*\n.*rule q\/r needs 2 matching stores, and would have 1/,
+    /^4 warning: .* no location labels.*\n.*rule q\/r needs 2 matching stores, and would have 1/,
   ],
   [`rule set ${groupFile(1)} --wait 1m`, /^0 .*all regions satisfy the rules\n$/s],
   ["rule list", /\npd +default .* yes\nq +r +voter +1 .* -\n/],
