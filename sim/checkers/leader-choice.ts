@@ -37,7 +37,7 @@ const memory = perRun(() => ({
   /** By member: when it last led, or until when it may be passed over after a transfer to it. */
   ledUs: new Map<number, number>(),
   waits: new Map<string, Wait>(),
-  ranks: new Map<Machine, LeaderRanks>(),
+  ranks: new Map<Machine, LeaderRanks | undefined>(),
 }));
 
 export function watchLeaderChoice(world: World): void {
@@ -50,7 +50,7 @@ function checkPriorities(world: World, step: PlacementTransition): void {
   const { raft, catalog, config } = after;
   if (raft.role !== "leader") return;
   const { ledUs, waits } = memory(world);
-  ledUs.set(config.id, world.timeUs);
+  ledUs.set(config.id, Math.max(world.timeUs, ledUs.get(config.id) ?? 0));
   const priorities = catalog.policy.leaderPriorities;
   if (priorities === undefined || after.leadership?.ready !== true) return waits.clear();
   const nowMs = readClock(machine.clock, world.timeUs).monotonicMs;
@@ -97,27 +97,25 @@ function mayHaveLed(world: World, peer: PeerId, leadingMs: number): boolean {
 /** The first choice for a region ranks no worse than any voter that has answered everything. */
 function checkSuccessors(world: World, step: StoreTransition): void {
   const { machine, after, inputs, changes } = step;
-  if (after.drain === undefined && step.before.drain === undefined) return;
+  if (after.drain?.ranks === undefined) return;
   const known = memory(world).ranks;
-  if (step.before.drain === undefined) known.delete(machine);
-  const told = known.get(machine);
-  let isNews = false;
-  for (const input of inputs) {
-    const reply = "answer" in input && "reply" in input.answer ? input.answer.reply : undefined;
-    const ranks = reply?.method === "StoreHeartbeat" ? reply.response.leaderRanks : undefined;
-    if (ranks === undefined) continue;
-    known.set(machine, ranks);
-    isNews = true;
+  // The store ignores an answer that comes after its call has timed out.
+  if (after.drain.ranks !== step.before.drain?.ranks) {
+    const [input, another] = inputs.filter((one) => one.type === "placement_answer");
+    const reply = input?.answer.ok === true && !another ? input.answer.reply : undefined;
+    known.set(machine, reply?.method === "StoreHeartbeat" ? reply.response.leaderRanks : undefined);
   }
+  const told = known.get(machine);
+  // Other inputs may change the followers' progress before the choice.
+  if (told === undefined || inputs.some(({ type }) => type !== "tick")) return;
   for (const [before, { raft, region }] of changes) {
     const to = raft.transfer?.to;
-    if (told === undefined || isNews || to === undefined || before?.raft.role !== "leader")
-      continue;
+    if (to === undefined || before?.raft.role !== "leader" || before.region !== region) continue;
     const key = idKey(region.id);
     const isFirst =
       tree.get(step.before.drain!.attempts, key) === undefined &&
-      tree.get(after.drain!.attempts, key) === 1;
-    if (!isFirst || before.raft.transfer?.to === to || step.before.drain!.ranks === undefined)
+      tree.get(after.drain.attempts, key) === 1;
+    if (!isFirst || before.raft.transfer?.to === to)
       continue;
     const row = told.ranges.findLast(({ startKey }) => startKey <= region.startKey)!.ranks;
     const rankOf = (peer: number): number =>

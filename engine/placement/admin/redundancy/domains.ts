@@ -39,14 +39,17 @@ export const presentStores = (stores: readonly Store[]): readonly Store[] =>
  */
 export function levelsOf(stores: readonly Store[], rules: readonly LocatingRule[]): Level[] {
   const present = presentStores(stores);
-  const isUsed = (name: string): boolean => isLabelled(present, name);
+  const used = new Set(
+    present.flatMap(({ labels }) => labels.flatMap(({ key, value }) => (value ? key.toLowerCase() : []))),
+  );
+  const isUsed = (name: string): boolean => used.has(name);
   const nodes = nodesOf(stores);
   const nodeOf = (id: number): string => {
     const ids = [...(nodes.get(id)?.node.values() ?? [])];
     return ids.length > 1 ? `the node of stores ${ids.join(", ")}` : `store ${ids[0] ?? id}`;
   };
   const paths = new Map<string, readonly string[]>();
-  for (const labels of new Set(rules.map(({ locationLabels }) => locationLabels))) {
+  for (const { locationLabels: labels } of rules) {
     const names = labels
       .map((name) => name.toLowerCase())
       .filter((name) => name === "host" || isUsed(name));
