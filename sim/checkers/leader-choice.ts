@@ -115,8 +115,7 @@ function checkSuccessors(world: World, step: StoreTransition): void {
     const isFirst =
       tree.get(step.before.drain!.attempts, key) === undefined &&
       tree.get(after.drain.attempts, key) === 1;
-    if (!isFirst || before.raft.transfer?.to === to)
-      continue;
+    if (!isFirst || before.raft.transfer?.to === to) continue;
     const row = told.ranges.findLast(({ startKey }) => startKey <= region.startKey)!.ranks;
     const rankOf = (peer: number): number =>
       row[told.stores.indexOf(region.peers.find(({ id }) => id === peer)?.storeId ?? 0)] ??

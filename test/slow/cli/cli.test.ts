@@ -96,7 +96,10 @@ test("an unknown configuration key is named with its file and line", () =>
     const file = join(directory, "tikv.toml");
     writeFileSync(file, '[server]\naddr = "127.0.0.1:1"\n[raftstore]\nraft-tick = 1\n');
     const outcome = await run("tikv-server", "--config", file);
-    assert.is(outcome.err, `error: ${file}:4: unknown configuration key raftstore.raft-tick\n`);
+    assert.is(
+      outcome.err,
+      `error: ${file}:4: unknown configuration key raftstore.raft-tick (correct or remove it)\n`,
+    );
     assert.is(outcome.status, 2);
   }));
 

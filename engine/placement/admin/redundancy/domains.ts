@@ -17,6 +17,8 @@ export interface Level {
   readonly path: readonly string[];
   /** By store. */
   readonly places: ReadonlyMap<number, Place>;
+  /** By store, the same as a number, if all of the place is known. */
+  readonly numbers: ReadonlyMap<number, number>;
 }
 
 export interface MemberPlace {
@@ -40,7 +42,9 @@ export const presentStores = (stores: readonly Store[]): readonly Store[] =>
 export function levelsOf(stores: readonly Store[], rules: readonly LocatingRule[]): Level[] {
   const present = presentStores(stores);
   const used = new Set(
-    present.flatMap(({ labels }) => labels.flatMap(({ key, value }) => (value ? key.toLowerCase() : []))),
+    present.flatMap(({ labels }) =>
+      labels.flatMap(({ key, value }) => (value ? key.toLowerCase() : [])),
+    ),
   );
   const isUsed = (name: string): boolean => used.has(name);
   const nodes = nodesOf(stores);
@@ -60,11 +64,13 @@ export function levelsOf(stores: readonly Store[], rules: readonly LocatingRule[
   if (isUsed("zone")) paths.getOrInsert("zone", ["zone"]);
   if (isUsed("host") || sharesHosts)
     paths.getOrInsert("host", [...(paths.get("zone") ?? []), "host"]);
-  const levelOf = (name: string, path: readonly string[], place: (store: Store) => Place) => ({
-    name,
-    path,
-    places: new Map(present.map((store) => [store.id, place(store)])),
-  });
+  const levelOf = (name: string, path: readonly string[], placeOf: (store: Store) => Place) => {
+    const places = new Map(present.map((store) => [store.id, placeOf(store)]));
+    const firsts = new Map<string, number>();
+    const known = [...places].filter(([, place]) => !place.includes(""));
+    const numbers = new Map(known.map(([id, one]) => [id, firsts.getOrInsert(one.join("\n"), id)]));
+    return { name, path, places, numbers };
+  };
   const usesAddresses = !isUsed("host");
   return [
     levelOf(NODE, [], ({ id }) => [nodeOf(id)]),

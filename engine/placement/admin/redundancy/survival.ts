@@ -144,6 +144,7 @@ export const isAtRisk = (level: Level, region: VotingRegion): boolean =>
 
 /** A joint configuration needs a majority of the old voters and one of the new. */
 function regionRisks(level: Level, { peers, failed = [] }: VotingRegion): readonly Risk[] {
+  if (failed.length === 0 && isSpread(level, peers)) return [];
   const risksWith = (half: PeerRole): readonly Risk[] =>
     risksOf(
       level,
@@ -157,6 +158,18 @@ function regionRisks(level: Level, { peers, failed = [] }: VotingRegion): readon
   const risks = risksWith(PeerRole.IncomingVoter);
   const isJoint = peers.some(({ role }) => role !== PeerRole.Voter && role !== PeerRole.Learner);
   return isJoint && risks.length === 0 ? risksWith(PeerRole.DemotingVoter) : risks;
+}
+
+/** The usual case, which must cost little: three or more voters, each in a domain of its own. */
+function isSpread({ numbers }: Level, peers: VotingRegion["peers"]): boolean {
+  const taken: number[] = [];
+  for (const { storeId, role } of peers) {
+    if (role === PeerRole.Learner) continue;
+    const domain = numbers.get(storeId);
+    if (role !== PeerRole.Voter || domain === undefined || taken.includes(domain)) return false;
+    taken.push(domain);
+  }
+  return taken.length >= 3;
 }
 
 function risksOf({ name }: Level, all: readonly Voter[]): readonly Risk[] {
@@ -196,11 +209,10 @@ function levelVerdict(
   }));
   const [risk] = members.length === 0 ? [] : risksOf(level, voters);
   if (risk !== undefined) causes.push(risk.replace(GROUP, "the placement driver"));
-  const known = [...level.places.values()].filter((place) => !place.includes(""));
   return {
     level: level.name,
     survives: causes.length === 0,
-    domains: new Set(known.map((place) => place.join("\n"))).size,
+    domains: new Set(level.numbers.values()).size,
     regionsAtRisk,
     membersAtRisk: risk !== undefined,
     causes,
