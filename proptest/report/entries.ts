@@ -1,5 +1,5 @@
 /** Merges a program's activities into the log of its run. Each stands where it has ended. */
-import { formatLine, type Line, seconds } from "../../sim/base/trace/trace.ts";
+import { formatLine, type Line, seconds, sinceOrigin } from "../../sim/base/trace/trace.ts";
 import { transactionAuthors } from "../../sim/checkers/authors.ts";
 import { faultSources } from "../../sim/frontends/proptest/calls/process-faults.ts";
 import { commitLines } from "../../sim/frontends/proptest/story.ts";
@@ -33,6 +33,7 @@ export function entriesOf(
   activities: readonly Activity[],
   hidden: readonly Activity[],
 ): readonly Entry[] {
+  const textOf = (line: Line): string => formatLine(sinceOrigin(line, world.trace.originUs));
   const hiddenLines = new Set(
     hidden.flatMap(({ startTimestamps }) =>
       startTimestamps.map((ts) => commitLines(world).get(ts)),
@@ -46,13 +47,13 @@ export function entriesOf(
     if (startTs !== undefined) {
       const line = commitLines(world).get(startTs)!;
       const isUncertain = transactionAuthors(world).get(startTs)?.reported.type === "nothing";
-      atLine.set(line, { line: formatLine(line), logged: line, activity, isUncertain });
+      atLine.set(line, { line: textOf(line), logged: line, activity, isUncertain });
       continue;
     }
     const text = `${process}: ${headOf(activity)}`;
     const logged: Line = { timeUs: last.timeUs, topic: "client", text };
     const entry = {
-      line: formatLine(logged),
+      line: textOf(logged),
       logged,
       activity,
       isAdded: true,
@@ -66,7 +67,7 @@ export function entriesOf(
       ? []
       : [
           atLine.get(line) ?? {
-            line: formatLine(line),
+            line: textOf(line),
             logged: line,
             stack: faultSources(world).get(line),
           },
@@ -119,7 +120,7 @@ export function linesOf(
   const [name, source] = [versions.nameOf(activity), stack && sourceOf(stack)];
   const level = isolation === undefined ? "" : ` (${isolation} isolation)`;
   const details = [
-    `${name}${level} began at ${seconds(begunUs)}${source === undefined ? "" : ` in ${source}`}`,
+    `${name}${level} began at ${seconds(begunUs - versions.originUs)}${source === undefined ? "" : ` in ${source}`}`,
     ...relationsOf(activity, versions),
     ...describeSteps(activity, versions, concern),
   ];

@@ -44,7 +44,7 @@ export function namedRecord(
         keysOfStep(step).some((key) => named.has(key)) ? (writeText(step) ?? []) : [],
       );
       const more = writes.splice(KEYS_PER_WRITER).length;
-      const who = `${versions.nameOf(writer)} of ${writer.process} at ${seconds(writer.last.timeUs)}`;
+      const who = `${versions.nameOf(writer)} of ${writer.process} at ${seconds(writer.last.timeUs - versions.originUs)}`;
       return `  ${who}: ${writes.join(", ")}${more === 0 ? "" : ` and ${more} more`}`;
     });
     const omitted = lines.length - 1 - LAST_WRITERS;

@@ -36,7 +36,7 @@ export function describeSteps(activity: Activity, versions: Versions, concern?: 
     ({ step, timeUs }, index) => {
       const [first, ...rest] = describeStep(activity, step, index, versions, concern);
       const isLate = timeUs - (steps[index - 1]?.timeUs ?? begunUs) >= GAP_US;
-      return [isLate ? `at ${seconds(timeUs)}: ${first}` : first!, ...rest];
+      return [isLate ? `at ${seconds(timeUs - versions.originUs)}: ${first}` : first!, ...rest];
     },
   );
   const distinct = lines.filter((line, i) => concern === undefined || line !== lines[i - 1]);

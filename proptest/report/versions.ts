@@ -22,6 +22,8 @@ export interface Place {
 }
 
 export class Versions {
+  /** The time that the run's log shows as 0. */
+  readonly originUs: number;
   readonly #archive: VersionArchive;
   readonly #names = new Map<Activity, string>();
   /** The next three collections are keyed by start timestamp. */
@@ -32,6 +34,7 @@ export class Versions {
   readonly #changes = new Map<Key, ArchivedVersion[]>();
 
   constructor(world: World, activities: readonly Activity[]) {
+    this.originUs = world.trace.originUs;
     this.#archive = archiveOf(world);
     for (const activity of activities) {
       this.#names.set(activity, `T${this.#names.size + 1}`);
