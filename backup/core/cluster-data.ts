@@ -1,7 +1,7 @@
 /** Scans and ingests the transactional or raw keys of a cluster. */
 import { EMPTY_BYTES, inRange, type Key } from "../../engine/base/bytes.ts";
 import { isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
-import type { Timestamp } from "../../engine/base/timestamp.ts";
+import { physicalOf, type Timestamp } from "../../engine/base/timestamp.ts";
 import * as kvrpcpb from "../../engine/protocol/gen/kvrpcpb.ts";
 import type { Backoff } from "../../client/core/calls/backoff.ts";
 import {
@@ -115,9 +115,29 @@ export class ClusterData {
         if (!(error instanceof MessageTooLarge)) throw error;
         most = Math.floor(batch.length / 2);
         if (most > 0) continue;
-        refuse(`the value of ${quoted(first)} exceeds the target's raftstore.raft-entry-max-size`);
+        refuseLarge(first);
       }
     }
+  }
+
+  /** Writes a raw key unless it exists, and otherwise returns its value. */
+  async insertRaw(entry: Entry, now: Timestamp): Promise<Uint8Array | undefined> {
+    const { key, value = EMPTY_BYTES, expiresAt } = entry;
+    const ttl = BigInt(expiresAt && Math.max(1, expiresAt - Math.floor(physicalOf(now) / 1000)));
+    const fields = { key, value, previousNotExist: true, cf: this.cf, ttl, expiresAt };
+    // A repeated call finds the value of the first one.
+    const fenced = { ...REPEATABLE, isFenced: true };
+    const { error, succeed, previousValue } = await this.cluster
+      .send<"RawCompareAndSwap">(this.backoff(), key, fenced, (context) => ({
+        method: "RawCompareAndSwap",
+        request: kvrpcpb.RawCASRequest.make({ context, ...fields }),
+      }))
+      .catch((failure: unknown) => {
+        if (failure instanceof MessageTooLarge) refuseLarge(key);
+        throw failure;
+      });
+    if (error !== "") refuse(`cannot write ${quoted(key)}: ${error}`);
+    return succeed ? undefined : previousValue;
   }
 
   #send(
@@ -191,3 +211,6 @@ export class ClusterData {
     return { entries, next: page.next };
   }
 }
+
+const refuseLarge = (key: Key): never =>
+  refuse(`the value of ${quoted(key)} exceeds the target's raftstore.raft-entry-max-size`);

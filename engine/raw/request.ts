@@ -203,7 +203,8 @@ function compareAndSwap(
   mode: RawMode,
   nowSeconds: number,
 ): Translation {
-  if (request.ttl !== 0n && !mode.ttlEnabled) return ttlRefusal("RawCompareAndSwap");
+  const expiresAt = request.expiresAt || expiry(request.ttl, nowSeconds);
+  if (expiresAt !== 0 && !mode.ttlEnabled) return ttlRefusal("RawCompareAndSwap");
   return commands([
     {
       type: "compare_and_swap",
@@ -211,7 +212,7 @@ function compareAndSwap(
       key: request.key,
       expected: request.previousNotExist ? undefined : request.previousValue,
       replacement: request.delete ? undefined : request.value,
-      expiresAt: expiry(request.ttl, nowSeconds),
+      expiresAt,
     },
   ]);
 }

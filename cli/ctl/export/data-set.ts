@@ -8,7 +8,7 @@ import { type Entry, quoted } from "../../../backup/core/entries.ts";
 import { checkKeyspace, clusterInfo, GcBarrier } from "../../../backup/core/pd-calls.ts";
 import type { Run } from "../../../backup/core/ports.ts";
 import { commitEntries } from "../../../backup/core/transactions.ts";
-import type { KeyValue, Pair } from "../../../client/core/bytes.ts";
+import type { Pair } from "../../../client/core/bytes.ts";
 import { TIMEOUT_MS } from "../../../client/core/calls/backoff.ts";
 import { ClientError } from "../../../client/core/errors.ts";
 import { withKeyspaceName } from "../../../client/core/keyspaces/keyspace-errors.ts";
@@ -215,13 +215,30 @@ function raw(data: ClusterData, range: KeyRange, options: RawOptions): DataSet {
       await client.compareAndSwap(keyToBytes(key), randomUUID(), "", { ...options, ttlSeconds });
     },
     async write(pairs, overwrite) {
-      const entries = entriesOf(overwrite ? pairs : await missing(pairs), 1000);
+      if (!overwrite) return await insertRaw(data, entriesOf(await missing(pairs), 1000));
+      const entries = entriesOf(pairs, 1000);
       entries.sort((a, b) => (a.key < b.key ? -1 : 1));
       await data.ingest(entries, await data.now());
       return entries.length;
     },
     remove: (pairs) => client.batchDelete(keysOf(pairs), options),
   };
+}
+
+/** Another client may write a key after the check for it, so each is a compare-and-swap. */
+async function insertRaw(
+  data: ClusterData,
+  entries: readonly (NumberedPair & Entry)[],
+): Promise<number> {
+  const now = await data.now();
+  const inserts = entries.map(async (entry) => {
+    const value = await data.insertRaw(entry, now);
+    return absent([entry], value ? [{ key: keyToBytes(entry.key), value }] : []).length;
+  });
+  await Promise.allSettled(inserts);
+  let written = 0;
+  for (const insert of inserts) written += await insert;
+  return written;
 }
 
 /** TiKV ignores the fields in which scans and batches carry each key's expiry. */
@@ -258,7 +275,10 @@ const entriesOf = (
   }));
 
 /** The pairs that are not `present`. Refuses a key that is present with another value. */
-function absent<T extends NumberedPair>(pairs: readonly T[], present: readonly KeyValue[]): T[] {
+function absent<T extends NumberedPair>(
+  pairs: readonly T[],
+  present: readonly Record<"key" | "value", Uint8Array>[],
+): T[] {
   const values = new Map(present.map(({ key, value }) => [keyFromBytes(key), value]));
   return pairs.filter(({ key, value, line }) => {
     const old = values.get(key);

@@ -10,6 +10,7 @@ import { Ending } from "../../../client/core/calls/signals.ts";
 import { crcDigest } from "../../../sim/workloads/backup/directory.ts";
 import { SimulatedCluster } from "../../rig/client/simulated.ts";
 import { suite } from "../../harness.ts";
+import { messageOf } from "../../rig/backup/fixtures.ts";
 
 const test = suite("export and import: column families");
 
@@ -27,19 +28,21 @@ async function exported(data: DataSet): Promise<string[]> {
   return found;
 }
 
+const runOn = (connect: Run["connect"]): Run => ({
+  connect,
+  digest: crcDigest,
+  stop: new Ending(),
+  timeoutMs: 10_000,
+  concurrency: 1,
+  gcTtlSeconds: 60,
+  sizes: DEFAULT_SIZES,
+  onPhase: () => undefined,
+});
+
 test("raw keys are compared, written, read and removed only in the named column family", () => {
   const cluster = new SimulatedCluster("column families", 1);
   return cluster.run(async (_, ports) => {
-    const run: Run = {
-      connect: () => cluster.rawClusterOf(ports),
-      digest: crcDigest,
-      stop: new Ending(),
-      timeoutMs: 10_000,
-      concurrency: 1,
-      gcTtlSeconds: 60,
-      sizes: DEFAULT_SIZES,
-      onPhase: () => undefined,
-    };
+    const run = runOn(() => cluster.rawClusterOf(ports));
     const client = new RawClient(cluster.rawClusterOf(ports));
     await client.put("a", "default");
     await withClusterDataSet(run, { raw: true, cf: "write" }, EVERYWHERE, async (data) => {
@@ -50,6 +53,26 @@ test("raw keys are compared, written, read and removed only in the named column 
       assert.equal(await exported(data), ["b=2"]);
     });
     assert.equal(await withClusterDataSet(run, { raw: true }, EVERYWHERE, exported), ["a=default"]);
+  });
+});
+
+test("a raw import keeps a value that is written after its check", () => {
+  const cluster = new SimulatedCluster("raw import", 1);
+  return cluster.run(async (_, ports) => {
+    const rival = new RawClient(cluster.rawClusterOf(ports));
+    const transport: typeof ports.transport = Object.create(ports.transport);
+    transport.pd = (...call) => ports.transport.pd(...call);
+    transport.tikv = async (address, call, options) => {
+      const answer = await ports.transport.tikv(address, call, options);
+      if (call.method === "RawBatchGet") await rival.put("b", "rival");
+      return answer;
+    };
+    const run = runOn(() => cluster.rawClusterOf({ ...ports, transport }));
+    await withClusterDataSet(run, { raw: true }, EVERYWHERE, async (data) => {
+      const written = data.write([pair("a", "1"), pair("b", "2")], false);
+      assert.match(await messageOf(written), 'key "b" exists with another value');
+      assert.equal(await exported(data), ["a=1", "b=rival"]);
+    });
   });
 });
 
