@@ -48,20 +48,27 @@ class RowParser extends Parser {
   /** The bytes that were written since the last row ended, but for up to one slice. */
   unfinishedBytes = 0;
   readonly #dialect: Dialect;
+  /** Which cells of the unfinished row were in quotation marks, if the parser tells that. */
+  readonly #quoted: boolean[] | undefined;
   #linesOfRows = 0;
 
   constructor(dialect: Dialect) {
+    // `raw` keeps only the first byte of a wide space that the parser trims, so it misleads there.
+    const quoted: boolean[] | undefined =
+      dialect.isSpaced && dialect.quoting === "csv" ? [] : undefined;
     super({
       bom: true,
+      ...(quoted && { cast: (cell, { quoting }) => (quoted.push(quoting), cell) }),
       delimiter: dialect.delimiter,
       ltrim: dialect.isSpaced,
       quote: dialect.quoting === "csv" ? '"' : false,
-      raw: dialect.quoting === "csv",
+      raw: dialect.quoting === "csv" && quoted === undefined,
       record_delimiter: ["\r\n", "\n", "\r"],
       relax_column_count: true,
       skip_empty_lines: true,
     });
     this.#dialect = dialect;
+    this.#quoted = quoted;
   }
 
   /** The line on which the next row begins. */
@@ -74,10 +81,10 @@ class RowParser extends Parser {
   ): boolean {
     if (row === null) return super.push(null);
     const cells = Array.isArray(row) ? row : row.record;
-    const quoted =
-      Array.isArray(row) || !row.raw.includes('"')
-        ? undefined
-        : quotedCells(row.raw, cells, this.#dialect);
+    let quoted = this.#quoted?.splice(0);
+    if (quoted?.includes(true) === false) quoted = undefined;
+    if (!Array.isArray(row) && row.raw.includes('"'))
+      quoted = quotedCells(row.raw, cells, this.#dialect);
     const breaks =
       quoted === undefined ? 0 : cells.reduce((sum, cell) => sum + lineBreaksIn(cell), 0);
     // Spreadsheets save an empty row as delimiters.
@@ -170,15 +177,10 @@ async function* slicesOf(blocks: AsyncIterable<Block>): AsyncGenerator<Buffer> {
 }
 
 /** The parser's `cast` would tell this too, but makes it several times slower. */
-function quotedCells(
-  raw: string,
-  cells: readonly string[],
-  { delimiter, isSpaced }: Dialect,
-): boolean[] {
+function quotedCells(raw: string, cells: readonly string[], { delimiter }: Dialect): boolean[] {
   // The text begins with the blank lines before the row.
   let at = raw.search(/[^\r\n]/);
   return cells.map((cell) => {
-    if (isSpaced) while (raw[at] !== delimiter && raw[at]?.trim() === "") at += 1;
     const isQuoted = raw[at] === '"';
     at += cell.length + delimiter.length + (isQuoted ? 2 + countOf('"', cell) : 0);
     return isQuoted;
