@@ -56,11 +56,15 @@ export interface SavedPermissions extends Pick<PermissionsJson, "users" | "roles
 
 /** Data that the backup lacks although no flag has left it out (`lacks.ts`). */
 export interface Lack {
-  /** `keyspace` stands for both kinds of keys. */
-  readonly kind: "raw" | "transactional" | "keyspace" | "etcd";
+  /** `keyspace` stands for both kinds of keys, and `restore` for those of an unfinished restore. */
+  readonly kind: "raw" | "transactional" | "keyspace" | "etcd" | "restore";
   readonly keyspace?: string | undefined;
   /** Up to this timestamp, in decimal digits, the cluster had no such data. */
   readonly after: string;
+  /** The keys of a `restore`. The bounds are in hex. */
+  readonly of?: { readonly mode: string; readonly start: string; readonly end: string };
+  /** From this timestamp on, a log has all that the `restore` has written. */
+  readonly until?: string;
   /** For people to read. */
   readonly text: string;
 }
@@ -69,7 +73,7 @@ export interface ClusterFile extends PlacementState {
   readonly permissions?: SavedPermissions | undefined;
   /** Descriptions of what the backup leaves out, for people to read. */
   readonly leftOut: readonly string[];
-  /** What a log has found. */
+  /** Unfinished restores, and what a log has found. */
   readonly lacks?: readonly Lack[];
 }
 
@@ -150,7 +154,9 @@ const isPermissions = (value: unknown): boolean =>
   isListOf(value["roles"], (one) => hasTexts(one, "name") && Array.isArray(one["grants"]));
 
 const isLack = (value: unknown): boolean =>
-  hasTexts(value, "kind", "after", "text") && /^\d{1,20}$/.test(value["after"] as string);
+  hasTexts(value, "kind", "after", "text") &&
+  [value["after"], value["until"] ?? "0"].every((time) => /^\d{1,20}$/.test(time as string)) &&
+  (value["kind"] !== "restore" || hasTexts(value["of"], "mode", "start", "end"));
 
 const isText = (value: unknown): boolean => typeof value === "string";
 

@@ -1,9 +1,11 @@
 /**
  * The data that a backup lacks although no flag has left it out (docs/design/backups.md#backups). A
- * log cannot hold raw keys, other keyspaces or etcd keys, and chains of releases before 0.14.0 hold
- * one kind of keys. A command fails if it was asked for such data, unless the user accepts the
- * lack.
+ * log cannot hold raw keys, other keyspaces or etcd keys, chains of releases before 0.14.0 hold one
+ * kind of keys, and a cluster has only a part of an unfinished restore. A command fails if it was
+ * asked for such data, unless the user accepts the lack.
  */
+import { hex } from "../../engine/base/bytes.ts";
+import { EVERYWHERE, type KeyRange } from "../../engine/base/range.ts";
 import { MAX_TIMESTAMP } from "../../engine/base/timestamp.ts";
 import type { Stored } from "../core/chain.ts";
 import { describeScope } from "../core/coverage.ts";
@@ -18,6 +20,9 @@ export interface Wanted {
   readonly hasEtcdKeys: boolean;
   /** The default is the newest state. */
   readonly timestamp?: bigint | undefined;
+  /** The time of that newest state, if it is known. */
+  readonly reaches?: bigint | undefined;
+  readonly range?: KeyRange | undefined;
 }
 
 const MAX_NAMED_LACKS = 5;
@@ -48,17 +53,42 @@ export const lacksOfParts = ({ timestamp }: Stored, parts: readonly Scope[]): La
 
 export function lacksAmong(lacks: readonly Lack[], wanted: Wanted): Lack[] {
   const { mode, keyspace, hasEtcdKeys, timestamp = MAX_TIMESTAMP } = wanted;
+  const { start, end } = wanted.range ?? EVERYWHERE;
+  const time = wanted.timestamp ?? wanted.reaches ?? MAX_TIMESTAMP;
+  // Hex digits have the order of their bytes.
+  const isInRange = ({ of }: Lack): boolean =>
+    of === undefined ||
+    ((of.end === "" || hex(start) < of.end) && (end === "" || of.start < hex(end)));
   const isWanted = (lack: Lack): boolean =>
     lack.kind === "etcd"
       ? hasEtcdKeys
-      : (mode === undefined || lack.kind === mode || lack.kind === "keyspace") &&
-        (keyspace === undefined || lack.keyspace === keyspace);
-  return lacks.filter((lack) => BigInt(lack.after) < timestamp && isWanted(lack));
+      : (mode === undefined || (lack.of?.mode ?? lack.kind) === mode || lack.kind === "keyspace") &&
+        (keyspace === undefined || lack.keyspace === keyspace) &&
+        isInRange(lack);
+  const isInForce = ({ after, until }: Lack): boolean =>
+    BigInt(after) < timestamp && (until === undefined || time < BigInt(until));
+  return lacks.filter((lack) => isInForce(lack) && isWanted(lack));
 }
 
+/** Whether both describe the same keys of the same restore. */
+export const isSameRestore = (a: Lack, b: Lack): boolean =>
+  a.kind === "restore" &&
+  JSON.stringify([a.text, a.keyspace, a.of]) === JSON.stringify([b.text, b.keyspace, b.of]);
+
+/** The file with further lacks. Earlier releases repeat only `leftOut`. */
+export const withLacks = (file: ClusterFile, added: readonly Lack[]): ClusterFile =>
+  added.length === 0
+    ? file
+    : {
+        ...file,
+        leftOut: [...new Set([...file.leftOut, ...added.map(({ text }) => text)])],
+        lacks: [...(file.lacks ?? []), ...added],
+      };
+
 export function describeLacks({ directory }: Stored, lacks: readonly Lack[]): string {
-  const named = lacks.slice(0, MAX_NAMED_LACKS).map(({ text }) => text);
-  if (lacks.length > named.length) named.push(`and ${lacks.length - named.length} more`);
+  const texts = [...new Set(lacks.map(({ text }) => text))];
+  const named = texts.slice(0, MAX_NAMED_LACKS);
+  if (texts.length > named.length) named.push(`and ${texts.length - named.length} more`);
   return `${directory.path} is incomplete, because it lacks ${named.join("; ")}`;
 }
 

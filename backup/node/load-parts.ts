@@ -5,6 +5,7 @@ import { describeScope } from "../core/coverage.ts";
 import { withPrefix } from "../core/entries.ts";
 import { lastSegmentNumber } from "../core/log-segment.ts";
 import type { Scope } from "../core/manifest.ts";
+import { logExtent } from "../core/point-in-time.ts";
 import { BackupError, type Directory, refuse, type Run } from "../core/ports.ts";
 import type { RestoreResult } from "../core/restore.ts";
 import { type ClusterFile, type Lack, readClusterFile } from "./cluster-file.ts";
@@ -45,6 +46,7 @@ export async function loadParts(run: Run, request: PartsRequest): Promise<Loaded
   const isSnapshot =
     typeof request.at === "bigint" && (request.at === timestamp || isTimeOf(request.at, timestamp));
   const lacks = await acceptedLacks(
+    run,
     { ...request, at: isSnapshot ? "snapshot" : request.at },
     file,
     selected,
@@ -91,6 +93,7 @@ export async function loadParts(run: Run, request: PartsRequest): Promise<Loaded
 
 /** Refuses the restore if the backup lacks data that it is asked for, unless that is accepted. */
 async function acceptedLacks(
+  run: Run,
   request: PartsRequest,
   file: ClusterFile | undefined,
   selected: readonly Chain[],
@@ -103,7 +106,10 @@ async function acceptedLacks(
   const hasLog = (await lastSegmentNumber(backup)) > 0;
   const parts = selected.filter((part) => hasLog && part !== chain).map(([part]) => part);
   const timestamp = at === "snapshot" ? backup.timestamp : at === "latest" ? undefined : at;
-  const wanted = { mode, keyspace: selectedKeyspace(request), hasEtcdKeys, timestamp };
+  const hasEnds = timestamp === undefined && file?.lacks?.some(({ until }) => until !== undefined);
+  const reaches = hasEnds === true ? (await logExtent(run, backup)).to : undefined;
+  const keyspace = selectedKeyspace(request);
+  const wanted = { mode, keyspace, hasEtcdKeys, timestamp, reaches, range };
   const lacks = lacksAmong(
     [...recordedLacks(backup, file), ...lacksOfParts(backup, parts)],
     wanted,
@@ -111,7 +117,9 @@ async function acceptedLacks(
   if (lacks.length === 0 || request.allowIncomplete) return lacks;
   const isLater = lacks.every(({ after }) => BigInt(after) >= backup.timestamp);
   const ways = [
-    ...(selected.includes(chain) ? [flagsWithout(backup, lacks).join(" ")] : []),
+    ...(selected.includes(chain) && lacks.every(({ kind }) => kind !== "restore")
+      ? [flagsWithout(backup, lacks).join(" ")]
+      : []),
     ...(isLater ? ["--at snapshot"] : []),
   ];
   const less = ways.length === 0 ? "" : `, or ask for less with ${ways.join(" or ")}`;

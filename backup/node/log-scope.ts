@@ -22,7 +22,7 @@ import {
   readClusterFile,
   writeClusterFile,
 } from "./cluster-file.ts";
-import { lacksOfParts, openDimensions, recordedLacks } from "./lacks.ts";
+import { isSameRestore, lacksOfParts, openDimensions, recordedLacks, withLacks } from "./lacks.ts";
 import { notInBackup } from "./warnings.ts";
 
 /** Well below the 10 s after which stores end the subscriptions of a feed that is not read. */
@@ -34,6 +34,8 @@ const MAX_PAUSE_MS = 3_600_000;
 export interface ScopeSources {
   /** Reads the cluster's etcd keys as a backup does. */
   readonly etcdKeys: (run: Run) => Promise<readonly EtcdKey[]>;
+  /** The restores of the backup's keys that are unfinished now. */
+  readonly restores: (run: Run, backup: Stored) => Promise<readonly Lack[]>;
   readonly warn: (text: string) => void;
 }
 
@@ -136,14 +138,24 @@ export class ScopeWatch {
       const text = `the changes of etcd keys after the snapshot, such as ${key}`;
       if (key !== undefined) added.push({ kind: "etcd", after, text });
     }
-    if (added.length > 0) {
-      const texts = added.map(({ text }) => text);
-      const lacks = [...(file.lacks ?? []), ...added];
-      // Earlier releases repeat only `leftOut`.
-      const next = { ...file, leftOut: [...file.leftOut, ...texts], lacks };
+    const restores = await this.#sources.restores(run, backup);
+    const open = known.filter(({ kind, until }) => kind === "restore" && until === undefined);
+    // The state just before a restore is what undoes it, so the lack begins only now.
+    for (const restore of restores)
+      if (!open.some((one) => isSameRestore(one, restore)))
+        added.push({ ...restore, after: String(now) });
+    const ended = open.filter((one) => !restores.some((other) => isSameRestore(one, other)));
+    if (added.length + ended.length > 0) {
+      const until = String(await cluster.placement.timestamp(backoffOf(run, cluster)));
+      const lacks = (file.lacks ?? []).map((one) =>
+        ended.includes(one) ? { ...one, until } : one,
+      );
+      const leftOut = file.leftOut.filter((text) => !ended.some((one) => one.text === text));
+      const next = withLacks({ ...file, leftOut, lacks }, added);
       await writeClusterFile(backup, next);
       this.#opened = { backup, file: next, parts };
-      for (const text of texts) this.#sources.warn(notInBackup(text));
+      for (const text of new Set(added.map((one) => one.text)))
+        this.#sources.warn(notInBackup(text));
     }
     this.#searchedAt = now;
   }

@@ -13,9 +13,15 @@ import {
 import { lastSegmentNumber } from "../core/log-segment.ts";
 import { MANIFEST, type Part, PLAN } from "../core/manifest.ts";
 import type { BackupRequest } from "../core/plan.ts";
-import { type Directory, refuse, type Run } from "../core/ports.ts";
-import { type ClusterFile, NO_PLACEMENT, writeClusterFile } from "./cluster-file.ts";
+import { BackupError, type Directory, refuse, type Run } from "../core/ports.ts";
+import {
+  type ClusterFile,
+  NO_PLACEMENT,
+  readClusterFile,
+  writeClusterFile,
+} from "./cluster-file.ts";
 import type { BackupDirectory } from "./directory.ts";
+import { isSameRestore, withLacks } from "./lacks.ts";
 import { basesOfPart, openParts } from "./parts.ts";
 import { timeOf } from "./times.ts";
 import { outdatedFiles } from "./warnings.ts";
@@ -98,10 +104,22 @@ export async function saveClusterFile(
   run: Run,
   plan: Stored,
   state: ClusterFile,
-): Promise<string[]> {
+): Promise<readonly string[]> {
+  const { lacks = [], ...placement } = state;
+  // A resumed backup keeps its snapshot, also if the restore has finished since.
+  const earlier = (await readClusterFile(plan).catch(unlessDamaged))?.lacks ?? [];
+  const restores = [...earlier.filter(({ kind }) => kind === "restore"), ...lacks].filter(
+    (lack, at, all) => all.findIndex((one) => isSameRestore(one, lack)) === at,
+  );
   const leftOut = [...(await keysLeftOut(run, plan)), ...state.leftOut];
-  await writeClusterFile(plan, { ...state, leftOut });
-  return leftOut;
+  const file = withLacks({ ...placement, leftOut }, restores);
+  await writeClusterFile(plan, file);
+  return file.leftOut;
+}
+
+/** The file is about to be replaced. */
+function unlessDamaged(error: unknown): undefined {
+  if (!(error instanceof BackupError) || error.reason !== "damaged") throw error;
 }
 
 const requestOf = (

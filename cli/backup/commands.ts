@@ -14,7 +14,7 @@ import {
   parsePrefix,
   subspaceHint,
 } from "../common/keys.ts";
-import { type Connection, type ConnectionFlags, connectionOf } from "../common/connection.ts";
+import { type ConnectionFlags, connectionOf } from "../common/connection.ts";
 import { CommandError, EXIT } from "../common/failure.ts";
 import { reachCluster } from "../common/pd-http.ts";
 import { repairOfFlags } from "../collections/option.ts";
@@ -57,7 +57,14 @@ import {
   savePlacement,
 } from "./placement.ts";
 import { formatSize, plural, warn } from "../common/progress.ts";
-import { abandonRestore, beginRestore, endRestore } from "./restore-records.ts";
+import {
+  abandonRestore,
+  beginRestore,
+  endRestore,
+  lacksOfRestores,
+  restoresIn,
+} from "./restore-records.ts";
+import type { RestoreRecord } from "./restore-records.ts";
 import { describeRestoreWays, locator } from "./restored-files.ts";
 import { joinWays, storeLocation } from "./store-files.ts";
 import { printBackup } from "./summary.ts";
@@ -138,7 +145,10 @@ export async function backup(path: string, flags: BackupFlags): Promise<void> {
     ? connectionOf(flags)
     : await reachCluster(connectionOf(flags));
   const checked = await withRun(connection, options, async (run) => {
-    const stateOf = (plan: Stored): Promise<ClusterFile> => clusterState(run, connection, plan);
+    const pd = (of: Run): PdAccess => new PdAccess(of, connection);
+    // A restore may finish between the choice of the timestamp and the reading of the state.
+    const earlier = flags.verifyOnly ? [] : await restoresIn(pd(run));
+    const stateOf = (plan: Stored): Promise<ClusterFile> => clusterState(pd(run), plan, earlier);
     if (flags.follow) {
       const onPlanned = async (plan: Stored): Promise<void> => {
         for (const what of await saveClusterFile(run, plan, await stateOf(plan)))
@@ -147,9 +157,10 @@ export async function backup(path: string, flags: BackupFlags): Promise<void> {
       const own = { flushInterval: FLUSH_INTERVAL_MS, ...flags };
       await directory.whileLocked(async () => {
         const logged = await logRequest(run, { ...request, stateOf });
-        await follow(run, { ...logged, mark: request.mark, onPlanned }, own, (search) =>
-          readOtherKeys(new PdAccess(search, connection)),
-        );
+        await follow(run, { ...logged, mark: request.mark, onPlanned }, own, {
+          etcdKeys: (search) => readOtherKeys(pd(search)),
+          restores: async (search, of) => lacksOfRestores(await restoresIn(pd(search)), of),
+        });
       });
       return undefined;
     }
@@ -175,9 +186,13 @@ async function verifyFiles(
   return chains;
 }
 
-async function clusterState(run: Run, connection: Connection, plan: Stored): Promise<ClusterFile> {
-  const pd = new PdAccess(run, connection);
-  return { ...(await savePlacement(pd, plan)), permissions: await readPermissions(pd) };
+async function clusterState(
+  pd: PdAccess,
+  plan: Stored,
+  earlier: readonly RestoreRecord[],
+): Promise<ClusterFile> {
+  const lacks = lacksOfRestores([...earlier, ...(await restoresIn(pd))], plan);
+  return { ...(await savePlacement(pd, plan)), permissions: await readPermissions(pd), lacks };
 }
 
 export async function restore(path: string, flags: RestoreFlags): Promise<void> {

@@ -21,18 +21,29 @@ export const isOfWholeCluster = ({ start, end, keyspace, spans }: Stored): boole
   start === "" && end === "" && (keyspace === undefined || spans?.includes("keyspace") === true);
 
 /** Etcd keys count only if a restore includes them by default. */
-export function unaccepted(backup: Stored, lacks: readonly Lack[], flags: AcceptingFlags): Lack[] {
+export function unaccepted(
+  backup: Stored,
+  lacks: readonly Lack[],
+  flags: AcceptingFlags,
+  reaches?: bigint,
+): Lack[] {
   const { keyspace, allowIncomplete } = flags;
   const hasEtcdKeys = isOfWholeCluster(backup) && keyspace === undefined;
-  return allowIncomplete ? [] : lacksAmong(lacks, { mode: modeOf(flags), keyspace, hasEtcdKeys });
+  return allowIncomplete
+    ? []
+    : lacksAmong(lacks, { mode: modeOf(flags), keyspace, hasEtcdKeys, reaches });
 }
 
 export function failIfLacking(backup: Stored, lacks: readonly Lack[], flags: AcceptingFlags): void {
   if (lacks.length === 0) return;
-  const canNarrow = flags.verifyOnly !== true && lacks.every(({ kind }) => kind !== "etcd");
+  const canNarrow =
+    flags.verifyOnly !== true && lacks.every(({ kind }) => kind !== "etcd" && kind !== "restore");
+  const first = lacks.some(({ kind }) => kind === "restore")
+    ? "Finish or abandon that restore (see ctl health), and take a new backup"
+    : "Take a new full backup";
   const accepting = canNarrow ? flagsWithout(backup, lacks).join(" ") : "--allow-incomplete";
   throw new CommandError(
     EXIT.negative,
-    `${describeLacks(backup, lacks)}. The rest is saved. Take a new full backup, or accept this with ${accepting}`,
+    `${describeLacks(backup, lacks)}. The rest is saved. ${first}, or accept this with ${accepting}`,
   );
 }

@@ -35,9 +35,9 @@ export async function follow(
   run: Run,
   request: BackupRequest & { readonly mark: bigint },
   flags: FollowFlags,
-  etcdKeys: ScopeSources["etcdKeys"],
+  sources: Omit<ScopeSources, "warn">,
 ): Promise<void> {
-  const scopes = new ScopeWatch(run, request.directory, { etcdKeys, warn });
+  const scopes = new ScopeWatch(run, request.directory, { ...sources, warn });
   const lacking = (): string[] => {
     const { found } = scopes;
     return found ? unaccepted(found.backup, found.lacks, flags).map(({ text }) => text) : [];

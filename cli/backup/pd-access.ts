@@ -1,5 +1,6 @@
 /** PD's HTTP API and etcd store for a backup or restore, with retries across the members. */
 import type { Key } from "../../engine/base/bytes.ts";
+import { clusterInfo } from "../../backup/core/pd-calls.ts";
 import { backoffOf, type Calling } from "../../backup/core/ports.ts";
 import type { Cluster } from "../../client/core/routing/cluster.ts";
 import {
@@ -40,6 +41,10 @@ export class PdAccess {
       const connection = { ...this.#connection, endpoints: [endpoint], timeoutMs: ATTEMPT_MS };
       return pdRequest<T>(connection, `/pd/api/${path}`, { method, body, signal });
     });
+  }
+
+  async isTikv(): Promise<boolean> {
+    return (await clusterInfo(this.#run, this.#cluster)).isTikv;
   }
 
   async readRange(start: Key, rangeEnd: Key): Promise<KeyValue[]> {

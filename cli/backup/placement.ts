@@ -4,7 +4,6 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { hex, Key, keyFromBytes, prefixEnd } from "../../engine/base/bytes.ts";
-import { allows, BASE_LEVEL } from "../../engine/base/features.ts";
 import type { Manifest } from "../../backup/core/manifest.ts";
 import { CommandError } from "../common/failure.ts";
 import {
@@ -34,6 +33,8 @@ const KNOWN_PREFIXES: readonly Key[] = [
   GROUP_PREFIX,
 ];
 const NAMED_KEYSPACES = 5;
+const OF_TIKV =
+  "TiKV's placement rules, region labels, resource groups, etcd keys and other metadata of its PD: set them again in the target";
 const BUNDLES = "v1/config/placement-rule";
 
 export interface RestoredPlacement {
@@ -54,10 +55,14 @@ export function describeCounts(counts: PlacementCounts): string {
   return parts.flatMap(([count, noun]) => (count > 0 ? plural(count, noun) : [])).join(", ");
 }
 
+/** TiKV's PD states no feature level, and neither does release 0.1.0, which has none of this. */
+export const hasPlacementState = async (pd: PdAccess): Promise<boolean> =>
+  (await pd.http<{ feature_level?: number }>("v1/members")).feature_level !== undefined;
+
 export async function savePlacement(pd: PdAccess, plan: Manifest): Promise<ClusterFile> {
-  const members = await pd.http<{ feature_level?: number }>("v1/members");
-  // A cluster of level 1 has none of this.
-  if (!allows(members.feature_level ?? BASE_LEVEL, "etcd")) return { ...NO_PLACEMENT, leftOut: [] };
+  // The etcd keys of TiKV's PD include its internal state, which no other cluster must get.
+  if (!(await hasPlacementState(pd)))
+    return { ...NO_PLACEMENT, leftOut: (await pd.isTikv()) ? [OF_TIKV] : [] };
   const leftOut: string[] = [];
   const ruleGroups = await unlessRefused(
     () => readBundles(pd),

@@ -1,16 +1,18 @@
 /**
  * Records in PD's etcd store which ranges a restore has begun and not finished, so that
- * `ctl health` reports them (docs/design/formats.md). A record ends when a restore of its range is
- * complete, whichever backup that has used.
+ * `ctl health` and backups report them (docs/design/formats.md). A record ends when a restore of
+ * its range is complete, whichever backup that has used.
  */
 import { createHash } from "node:crypto";
 import { EMPTY_KEY, hex, type Key, keyFromBytes, prefixEnd } from "../../engine/base/bytes.ts";
-import type { Scope } from "../../backup/core/manifest.ts";
+import { isEmptyRange, within } from "../../engine/base/range.ts";
+import type { Manifest, Scope } from "../../backup/core/manifest.ts";
 import { isRecord } from "../../client/core/options.ts";
-import { RESTORES_PREFIX } from "../../backup/node/cluster-file.ts";
+import { type Lack, RESTORES_PREFIX } from "../../backup/node/cluster-file.ts";
 import type { PdAccess } from "./pd-access.ts";
+import { hasPlacementState } from "./placement.ts";
 
-interface RestoreRecord extends Scope {
+export interface RestoreRecord extends Scope {
   readonly key: Key;
   /** The location of the backup, as the command has printed it. */
   readonly backup: string;
@@ -54,12 +56,32 @@ export async function unfinishedRestores(pd: PdAccess): Promise<string[]> {
   return [...new Set(texts)].slice(0, MAX_NAMED_RESTORES);
 }
 
+/** What `backup` lacks because of the restores whose ranges it has a part of. */
+export function lacksOfRestores(records: readonly RestoreRecord[], backup: Manifest): Lack[] {
+  const isSaved = (record: RestoreRecord): boolean =>
+    !isEmptyRange(within(record, backup)) &&
+    (["mode", "keyspace", "cf"] as const).every(
+      (name) => record[name] === backup[name] || backup.spans?.includes(name) === true,
+    );
+  return records.filter(isSaved).map(({ mode, keyspace, start, end, backup: source }) => ({
+    kind: "restore",
+    keyspace,
+    after: "0",
+    of: { mode, start: hex(start), end: hex(end) },
+    text: `the rest of the unfinished restore of ${source}`,
+  }));
+}
+
 const covers = (target: Scope, record: Scope): boolean =>
   target.mode === record.mode &&
   target.keyspace === record.keyspace &&
   target.cf === record.cf &&
   target.start <= record.start &&
   (target.end === EMPTY_KEY || (record.end !== EMPTY_KEY && record.end <= target.end));
+
+/** For the source of a backup, which may be TiKV. */
+export const restoresIn = async (pd: PdAccess): Promise<RestoreRecord[]> =>
+  (await hasPlacementState(pd)) ? await readRecords(pd) : [];
 
 async function readRecords(pd: PdAccess): Promise<RestoreRecord[]> {
   const pairs = await pd.readRange(RESTORES_PREFIX, prefixEnd(RESTORES_PREFIX));

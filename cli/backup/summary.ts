@@ -33,7 +33,7 @@ export function printBackup(
   const { directory, mode, keyspace, timestamp } = backup;
   const behindLog = log === undefined ? [] : parts.map(([part]) => part);
   const known = [...recordedLacks(backup, file), ...lacksOfParts(backup, behindLog)];
-  const lacks = unaccepted(backup, known, flags);
+  const lacks = unaccepted(backup, known, flags, log?.to ?? timestamp);
   const counts = countsOf(file ?? NO_PLACEMENT);
   const [users, roles] = [
     file?.permissions?.users.length ?? 0,

@@ -96,7 +96,7 @@ export interface BodyTracker {
 export interface RunningBody {
   readonly client: object;
   readonly cluster: object;
-  /** Undefined unless the transaction is serializable. */
+  /** Those of the enclosing function for a nested transaction. Undefined unless serializable. */
   readonly clientReads: () => ClientReadNotes | undefined;
 }
 
@@ -106,8 +106,14 @@ export interface ReadNotes {
   readonly addRange: (range: KeyRange) => void;
 }
 
+/** Takes the reads of a transaction. */
+export interface TransactionNotes extends ReadNotes {
+  /** The expiry of a value that was read by its key. */
+  readonly addExpiry: (key: Key, expiresAtMs: number) => void;
+}
+
 /** Takes the calls on the client inside a transaction's function (`commit/client-reads.ts`). */
-export interface ClientReadNotes extends ReadNotes {
+export interface ClientReadNotes extends TransactionNotes {
   /** Call it for each read, with its timestamp. */
   at(readTs: Timestamp): this;
   /** `found` has the pairs of those of `keys` that exist. */

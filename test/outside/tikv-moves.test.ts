@@ -108,6 +108,33 @@ test("a backup of TiKV without flags has its transactional keys", async () => {
   assert.equal(await listed(rutile.raw.scan()), []);
 });
 
+test("a TiKV that has split at raw keys is read whole, and its backup names PD's metadata", async () => {
+  await using tikv = await start("TiKV");
+  const keys = ["account/1", "session", "session/", "session/5000", "session0", "user/1", "user/2"];
+  await tikv.txn.transaction((t) => Promise.all(keys.map((key) => t.put(key, "v"))));
+  const expected = await transactional(tikv);
+  await tikv.raw.put("session/5000", "v");
+  // PD passes these to the stores as borders. The last lies just above the user key `user/1`.
+  const borders = ["b", "session/5000", "user/1\0\0\u00fe"];
+  await split(
+    tikv,
+    borders.map((border) => Buffer.from(border, "latin1").toString("hex")),
+  );
+  assert.equal(await transactional(tikv), expected);
+  assert.equal(await listed(tikv.txn.scan({ reverse: true })), expected.toReversed());
+
+  const said = await tikv.attempt("backup split --transactional");
+  assert.match(said, /^status 0:.*\b7 transactional keys/s);
+  assert.match(said, "not in the backup: TiKV's placement rules, region labels");
+  await tikv.run("ctl export split.jsonl --transactional");
+  for (const command of ["restore split", "ctl import split.jsonl"]) {
+    await using rutile = await start("Rutile");
+    await rutile.run(command);
+    assert.equal(await transactional(rutile), expected);
+  }
+  tikv.assertRunning();
+});
+
 test("a watch holds TiKV's garbage collection back until it ends", async () => {
   await using tikv = await start("TiKV");
   const from = await tikv.txn.timestamp();

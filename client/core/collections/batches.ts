@@ -6,6 +6,7 @@ import { MessageTooLarge } from "../calls/call-errors.ts";
 import { afterEffects } from "../errors.ts";
 import { ignoresLocks } from "../reads/internals.ts";
 import type { ReadOptions, ScanOptions, Snapshot } from "../reads/snapshot.ts";
+import { AS_OWN_CHECK } from "../txn/internal-options.ts";
 import { mayPass } from "../txn/retries.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
@@ -111,7 +112,7 @@ export async function* inBatches<Given extends Reader, Result>(
   indexes: readonly IndexLayout[] = [],
 ): AsyncGenerator<Result, void, undefined> {
   const run = <T>(retry: RetryOptions, body: (reader: Given | Transaction) => Promise<T>) =>
-    isClient(from) ? from.transaction(body, retry) : body(from);
+    isClient(from) ? from.transaction(body, { ...retry, ...AS_OWN_CHECK }) : body(from);
   const step = stepOptions(options);
   const { end } = await run(options, (reader) => upToLastKey(reader, range, step));
   for (let hasCommitted = false; range.start < end;) {

@@ -116,7 +116,7 @@ export class View {
     this.#timestamp = timestamp;
     this.#options = options;
     const view = own && { timestamp, writes: own.writes, readsAhead: query.readsAhead === true };
-    this.reads = own?.writer.parts.serializable ?? clientReads;
+    this.reads = own?.writer.parts.notes ?? clientReads;
     this.#clientReads = query.readsAhead ? undefined : clientReads;
     const observed = this.#clientReads && observedBy(this.#clientReads.addRange);
     this.#inView = view ? { ...options, ...inView(view) } : { ...options, ...observed };

@@ -1,5 +1,5 @@
 /**
- * What the function of a serializable transaction has read on the client instead of through the
+ * What the function of a serializable transaction has read on the client, or in a nested
  * transaction. Its writes may depend on that just as much, so the commit validates it too.
  *
  * These reads see newer data than the transaction's snapshot, so a change counts only from the
@@ -15,7 +15,7 @@ import { ReadSet } from "./read-set.ts";
 import { isOneKey, type SerializableReads } from "./serializable.ts";
 
 const CHOICE =
-  "the transaction's function has read it on the client, and the commit checks that read too: pass { separate: true } to the read if no write depends on it";
+  "the transaction's function has read it on the client or in a nested transaction, and the commit checks that read too: pass { separate: true } to that call if no write depends on it";
 
 export class ClientReads implements ClientReadNotes {
   readonly #read = new ReadSet();
@@ -31,9 +31,13 @@ export class ClientReads implements ClientReadNotes {
 
   addKey(key: Key, expiresAtMs: number = 0): void {
     this.#read.addKey(key);
+    this.addExpiry(key, expiresAtMs);
+  }
+
+  readonly addExpiry = (key: Key, expiresAtMs: number): void => {
     if (expiresAtMs !== 0 && expiresAtMs < (this.#firstExpiry?.expiresAtMs ?? Infinity))
       this.#firstExpiry = { key, expiresAtMs };
-  }
+  };
 
   addKeys(keys: readonly Key[], found: ReadonlyMap<Key, { readonly expiresAtMs: number }>): void {
     for (const key of keys) this.addKey(key, found.get(key)?.expiresAtMs);

@@ -28,7 +28,7 @@ import { waitToRead } from "../locks/lock-waits.ts";
 import { CALL_RULES, priorityOf, SCAN_RULES } from "../options.ts";
 import { type Page, pageOf, type PageRequest, type RangeOptions, scan } from "../routing/paging.ts";
 import type { ScanReply } from "../routing/paging.ts";
-import type { Priority, Signal } from "../ports.ts";
+import type { Priority, Signal, TransactionNotes } from "../ports.ts";
 import { splitBatches, mapBatches, itself, sizeOfKey } from "../routing/batches.ts";
 import { readFromOf, type ReplicaOptions } from "../routing/reading.ts";
 import { readInPages, TARGET_BYTES } from "../routing/reply-size.ts";
@@ -128,8 +128,9 @@ export class Snapshot {
   }
 
   /** Reports the expiry of each value that is read by key. For a serializable transaction. */
-  static reportExpiries(snapshot: Snapshot, to: (key: Key, expiresAtMs: number) => void): void {
-    snapshot.#onExpiry = to;
+  static reportExpiries(snapshot: Snapshot, to: TransactionNotes | undefined): Snapshot {
+    snapshot.#onExpiry = to?.addExpiry;
+    return snapshot;
   }
 
   /** `holder` gives the start timestamp of the reader's own locks, while it has any. */
@@ -281,9 +282,10 @@ export class Snapshot {
 
   /** One page of a scan. */
   page(backoff: Backoff, request: PageRequest): Promise<Page> {
-    const { reverse, keysOnly: keyOnly, counting } = request;
+    const { keysOnly: keyOnly, counting } = request;
     let options = this.#first;
-    return pageOf(this.#cluster, backoff, request, async (located, startKey, endKey, limit) => {
+    return pageOf(this.#cluster, backoff, request, async (located, ...asked) => {
+      const [startKey, endKey, limit, reverse] = asked;
       if (this.#mayBeFuture) await this.#checkPast(backoff);
       const response = await this.#readPairs(backoff, located, options, (context) => ({
         method: "KvScan",

@@ -8,6 +8,7 @@ import { type BytesLike, type KeyValue, keyOf, type Pair, userPair } from "../by
 import { type Cluster, LAST_KEY, type Located } from "./cluster.ts";
 import { ClientError } from "../errors.ts";
 import type { OptionRules } from "../options.ts";
+import { endsAtRawKey, isOnTikv, keyBefore } from "./raw-borders.ts";
 import { ReplySizer } from "./reply-size.ts";
 
 /** The range of a scan, its order and its limits. */
@@ -235,6 +236,7 @@ export async function pageOf(
     startKey: Key,
     endKey: Key,
     limit: number,
+    reverse: boolean,
   ) => Promise<ScanReply | undefined>,
 ): Promise<Page> {
   const { reverse, sizer = new ReplySizer() } = request;
@@ -244,12 +246,23 @@ export async function pageOf(
       : await cluster.locate(backoff, request.start);
     const { start, end } = within(request, located);
     const limit = Math.min(request.limit, sizer.maxPairs);
+    const isOpen =
+      end === located.end &&
+      endsAtRawKey(cluster, located) &&
+      (await isOnTikv(cluster, backoff, located));
     let reply: ScanReply | undefined;
     try {
+      if (isOpen && reverse) {
+        // A reverse scan needs an upper bound, so the region's last possible key is read forwards.
+        const from = start > keyBefore(end) ? start : keyBefore(end);
+        const top = await ask(located, from, EMPTY_KEY, limit, false);
+        if (top === undefined) continue;
+        return { pairs: top.pairs, next: from === request.start ? undefined : from };
+      }
       // TiKV takes an empty start for the smallest key in reverse, too.
       reply = reverse
-        ? await ask(located, end === EMPTY_KEY ? LAST_KEY : end, start, limit)
-        : await ask(located, start, end, limit);
+        ? await ask(located, end === EMPTY_KEY ? LAST_KEY : end, start, limit, true)
+        : await ask(located, start, isOpen ? EMPTY_KEY : end, limit, false);
     } catch (error) {
       sizer.shrinkOrThrow(error, limit);
     }

@@ -34,3 +34,10 @@ export function writeNow(
   addToBuffer(parts, key, type === "delete" ? { type } : { type, value: value!, expiresAtMs });
   parts.facts?.onWrite?.(key, type, value);
 }
+
+/** A write that does not expire. */
+export const writeOf = (type: "put" | "insert", value: Uint8Array): Write => ({
+  type,
+  value,
+  expiresAtMs: 0,
+});

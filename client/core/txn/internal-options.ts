@@ -12,6 +12,7 @@ import type { TransactionInternals } from "./internals.ts";
 const EXPIRES_AT: unique symbol = Symbol.for("rutile.expiresAtMs");
 const VIEW: unique symbol = Symbol.for("rutile.view");
 const GUARD: unique symbol = Symbol.for("rutile.guard");
+const OWN_CHECK: unique symbol = Symbol.for("rutile.ownCheck");
 const SOURCE: unique symbol = Symbol.for("rutile.requestSource");
 
 /** Runs when a write has entered the buffer. The write fails if the result rejects. */
@@ -36,6 +37,10 @@ export const exactExpiryIn = (options: object): number | undefined =>
 export const fromSource = (source: string): object => ({ [SOURCE]: source });
 export const sourceIn = (options: object): string | undefined =>
   Reflect.get(options, SOURCE) as string | undefined;
+
+/** For a transaction of the library itself, whose reads no enclosing transaction validates. */
+export const AS_OWN_CHECK: object = { [OWN_CHECK]: true };
+export const isOwnCheck = (options: unknown): boolean => isObject(options) && OWN_CHECK in options;
 
 /** Lets several calls of `scan` and `batchGet` read one state, although the transaction goes on. */
 export const inView = (view: TransactionView): object => ({ [VIEW]: view });

@@ -1,7 +1,7 @@
 /** What the internal interface (`reads/internals.ts`) offers of a transaction. */
 import type { Timestamp } from "../../../engine/base/timestamp.ts";
 import type { Backoff } from "../calls/backoff.ts";
-import type { Signal, TransactionFacts } from "../ports.ts";
+import type { Signal, TransactionFacts, TransactionNotes } from "../ports.ts";
 import type { ReaderInternals } from "../reads/internals.ts";
 import type { ReadOptions, Snapshot } from "../reads/snapshot.ts";
 import type { Cluster } from "../routing/cluster.ts";
@@ -17,6 +17,8 @@ export interface TransactionInternals
   readonly facts: TransactionFacts | undefined;
   /** Whether the function of another transaction has begun this one, which then may only read. */
   readonly isNested: () => boolean;
+  /** Where the reads go that a commit must validate: its own, or that of an enclosing one. */
+  readonly notes: TransactionNotes | undefined;
   /** Throws if the transaction has ended. */
   readonly checkOpen: () => void;
   readonly backoff: (options: ReadOptions) => Backoff;

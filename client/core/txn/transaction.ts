@@ -20,13 +20,13 @@ import { guardIn, unlessAhead, viewIn } from "./internal-options.ts";
 import type { TransactionInternals } from "./internals.ts";
 import { Heartbeat } from "../writes/heartbeat.ts";
 import { lockAll, needsPessimistic } from "./lock-keys.ts";
-import { addToBuffer } from "./buffer-write.ts";
-import { nestedWrite } from "./nested-calls.ts";
+import { addToBuffer, writeOf } from "./buffer-write.ts";
+import { nestedWrite, passingTo } from "./nested-calls.ts";
 import { PessimisticLocks } from "../writes/locking.ts";
 import { CALL_RULES, PUT_RULES, RETRY_RULES, SCAN_RULES } from "../options.ts";
 import { isSignal, priorityOf } from "../options.ts";
 import { PAGE, type Page, type PageRequest, scan } from "../routing/paging.ts";
-import type { Signal, TransactionFacts } from "../ports.ts";
+import type { ClientReadNotes, Signal, TransactionFacts, TransactionNotes } from "../ports.ts";
 import { ReadValidation } from "../commit/read-validation.ts";
 import type { ReplicaOptions } from "../routing/reading.ts";
 import type { LockResolver } from "../locks/resolver.ts";
@@ -64,6 +64,7 @@ export class Transaction {
   /** Only in a pessimistic transaction that reads from one snapshot. */
   readonly #reads: ReadValidation | undefined;
   readonly #serializable: SerializableReads | undefined;
+  #notes: TransactionNotes | undefined;
   readonly #heartbeat: Heartbeat;
   /** Only a pessimistic transaction has these. */
   readonly #writeLocks: WriteLocks | undefined;
@@ -104,7 +105,7 @@ export class Transaction {
       const isGuarded = (key: Key): boolean =>
         this.#reads?.isCurrent(key) ?? this.#buffer.get(key) !== undefined;
       this.#serializable = new SerializableReads(cluster, resolver, this.startTs, isGuarded);
-      Snapshot.reportExpiries(snapshot, this.#serializable.addExpiry);
+      Snapshot.reportExpiries(snapshot, (this.#notes = this.#serializable));
     }
     if (options.pessimistic === true && this.#isFixed)
       this.#reads = new ReadValidation(snapshot, this.#locks, this.#buffer, this.#serializable);
@@ -133,8 +134,10 @@ export class Transaction {
     return t.#write(key, { type: "put", value, expiresAtMs }, {});
   }
 
-  static markAsNested(t: Transaction): Transaction {
+  static markAsNested(t: Transaction, outer: ClientReadNotes | undefined): Transaction {
     t.#isNested = true;
+    t.#notes = outer && passingTo(outer, t.startTs);
+    Snapshot.reportExpiries(t.#snapshot, t.#notes);
     return t;
   }
 
@@ -211,13 +214,13 @@ export class Transaction {
       this.#reads?.addRange(coveredBy(request, merged.next), writes);
       return merged;
     };
-    const observe = unlessAhead(options, this.#serializable)?.addRange;
+    const observe = unlessAhead(options, this.#notes)?.addRange;
     return scan(this.#cluster, SCAN_RULES, options, ask, observe);
   }
 
   /** Writes at the commit. A pessimistic transaction locks the key now, which can fail. */
   async put(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<void> {
-    await this.#write(keyOf(key), this.#writeOf("put", value), options);
+    await this.#write(keyOf(key), writeOf("put", this.#values.of(value)), options);
   }
 
   /**
@@ -225,7 +228,7 @@ export class Transaction {
    * put the key or is pessimistic, and otherwise at the commit.
    */
   async insert(key: BytesLike, value: BytesLike, options: PutOptions = {}): Promise<void> {
-    await this.#write(keyOf(key), this.#writeOf("insert", value), options);
+    await this.#write(keyOf(key), writeOf("insert", this.#values.of(value)), options);
   }
 
   /** As `put`; a key that is not there is no error. */
@@ -303,11 +306,7 @@ export class Transaction {
 
   #noteRead(key: Key, options?: ReadOptions): void {
     this.#reads?.addKey(key);
-    unlessAhead(options, this.#serializable)?.addKey(key);
-  }
-
-  #writeOf(type: "put" | "insert", value: BytesLike): Write {
-    return { type, value: this.#values.of(value), expiresAtMs: 0 };
+    unlessAhead(options, this.#notes)?.addKey(key);
   }
 
   /** All steps of one call share its `backoff`. */
@@ -359,6 +358,7 @@ export class Transaction {
       conditions: [],
       beforeCommit: [],
       facts: this.#facts,
+      notes: this.#notes,
       isNested: () => this.#isNested,
       checkOpen: () => this.#check(),
       backoff: (options) => this.#backoff(options),
@@ -382,7 +382,8 @@ export class Transaction {
 
   async #snapshotNow(backoff: Backoff, options: ReadOptions): Promise<Snapshot> {
     const earlier = viewIn(options)?.timestamp;
-    return this.#snapshotAt(earlier ?? (await this.#cluster.placement.timestamp(backoff)));
+    const timestamp = earlier ?? (await this.#cluster.placement.timestamp(backoff));
+    return Snapshot.reportExpiries(this.#snapshotAt(timestamp), this.#notes);
   }
 
   #snapshotAt(timestamp: Timestamp): Snapshot {

@@ -98,11 +98,11 @@ export class TxnClient {
 
   /** Begins a transaction at the current time. `replicaRead` applies to reads that take no lock. */
   begin(options: TransactionOptions & ReadOptions & ReplicaOptions = {}): Promise<Transaction> {
-    return this.#cluster.trace("begin", undefined, () =>
-      isNested(this.#cluster.ports, this, options)
-        ? this.#begin(options, undefined).then((t) => Transaction.markAsNested(t))
-        : this.#begin(options, undefined),
-    );
+    return this.#cluster.trace("begin", undefined, () => {
+      if (!isNested(this.#cluster.ports, this, options)) return this.#begin(options, undefined);
+      const outer = enclosingReads(this.#cluster, options);
+      return this.#begin(options, undefined).then((t) => Transaction.markAsNested(t, outer));
+    });
   }
 
   /**
@@ -219,7 +219,7 @@ export class TxnClient {
    * Runs `body` in a transaction and commits it; after a conflict, runs it again. Returns the
    * result of `body`. An error of `body` rolls back and is passed on. `body` must write through its
    * transaction: a write on this client is `misuse` there, and a serializable commit also checks
-   * the reads on this client, unless they have `separate`.
+   * the reads on this client and in nested transactions, unless they have `separate`.
    */
   transaction<T>(
     body: (transaction: Transaction) => Promise<T>,
@@ -248,11 +248,13 @@ export class TxnClient {
     const bodies = ports.observer?.bodies;
     if (bodies === undefined || typeof body !== "function") return body;
     const mayOnlyRead = isNested(ports, this, options);
-    return (t) =>
-      bodies.run(
-        { client: this, cluster: this.#cluster, clientReads: () => clientReadsOf(t) },
-        () => body(mayOnlyRead ? Transaction.markAsNested(t) : t),
+    const outer = mayOnlyRead ? enclosingReads(this.#cluster, options) : undefined;
+    return (t) => {
+      const clientReads = mayOnlyRead ? () => outer : () => clientReadsOf(t);
+      return bodies.run({ client: this, cluster: this.#cluster, clientReads }, () =>
+        body(mayOnlyRead ? Transaction.markAsNested(t, outer) : t),
       );
+    };
   }
 
   /** A function may return before a separate write that it has begun reaches its commit. */

@@ -139,7 +139,8 @@ test("health reports a restore until its range is restored, or it is abandoned",
   assert.match(await messageOf(restoreInto(target, "full")), "the target is not empty");
   assert.not.match(await report(), "has not finished");
   await fail();
-  assert.not.match(await backUp(target, "of the target"), "etcd key");
+  assert.match(await messageOf(backUp(target, "half")), /unfinished restore of .*large/);
+  assert.not.match(await backUp(target, "of the target", { allowIncomplete: true }), "etcd key");
   await restoreInto(target, "full", { prefix: "large/1" });
   assert.match(await report(), "has not finished");
   await restoreInto(target, "full", { prefix: "la" });

@@ -8,6 +8,12 @@ import { withRun } from "../../../cli/backup/host.ts";
 import { follow, type FollowFlags } from "../../../cli/backup/log.ts";
 import { PdAccess } from "../../../cli/backup/pd-access.ts";
 import { readOtherKeys } from "../../../cli/backup/placement.ts";
+import {
+  beginRestore,
+  endRestore,
+  lacksOfRestores,
+  restoresIn,
+} from "../../../cli/backup/restore-records.ts";
 import { Key } from "../../../engine/base/bytes.ts";
 import { takeBackup } from "../../../backup/core/backup.ts";
 import { openBackup } from "../../../backup/core/chain.ts";
@@ -49,7 +55,10 @@ async function followPast(
   const work = async (run: Run, access: PdAccess): Promise<void> => {
     const request = { directory, bases: [], resume: true, verify: false, mark: newMark() };
     const own = { flushInterval: 10, quiet: true, ...flags } as const;
-    const following = follow(run, request, own, () => readOtherKeys(access));
+    const following = follow(run, request, own, {
+      etcdKeys: () => readOtherKeys(access),
+      restores: async () => lacksOfRestores(await restoresIn(access), backup),
+    });
     try {
       await change(access);
       const cluster = run.connect("transactional", undefined);
@@ -120,6 +129,42 @@ test("a log lacks the changes of the other parts of its backup", async () => {
   assert.match(await followPast(pd, "parts", () => Promise.resolve()), lack);
   assert.match(await messageOf(copy("parts")), lack);
   assert.match(await copy("parts", { at: "snapshot" }), "restored 3 keys");
+});
+
+test("a backup lacks the rest of an unfinished restore of its range, and a log until that ends", async () => {
+  const range = { start: Key("log/s"), end: Key("log/t") };
+  const scopes = [{ ...range, mode: "transactional", keyspace: undefined, cf: "default" }] as const;
+  const flags = { prefix: "log/", transactional: true } as const;
+  const lack = "is incomplete, because it lacks the rest of the unfinished restore of monday";
+  await backUp(pd, "before", flags);
+  const begin = (access: PdAccess): Promise<void> => beginRestore(access, "monday", scopes);
+  assert.match(await followPast(pd, "before", begin), lack);
+  assert.match(await messageOf(copy("before")), lack);
+  assert.match(await copy("before", { at: "snapshot" }), "restored 2 keys");
+
+  assert.match(await messageOf(backUp(pd, "half", { ...flags, verify: true })), lack);
+  assert.match(await messageOf(backUp(pd, "half", { verifyOnly: true })), lack);
+  assert.match(
+    await messageOf(copy("half")),
+    /restore of monday. Accept that with --allow-incomplete$/,
+  );
+  assert.match(await copy("half", { allowIncomplete: true }), /monday[^]*restored 2 keys/);
+  assert.match(await copy("half", { prefix: "log/r" }), "restored 1 key");
+  for (const [name, other] of Object.entries({
+    range: { prefix: "log/r" },
+    kind: { raw: true },
+  } as const))
+    assert.not.match(await backUp(pd, `other ${name}`, other), "monday");
+
+  await withAccess(pd, (_, access) => endRestore(access, scopes));
+  assert.not.match(await backUp(pd, "increment", { base: [join(root, "half")] }), "monday");
+  assert.match(await copy("increment"), "restored 2 keys");
+  for (const name of ["before", "half"]) {
+    // The first run sees the end, and the second is sure to pass it.
+    for (const _ of [1, 2]) assert.is(await followPast(pd, name, () => Promise.resolve()), "");
+    assert.match(await copy(name), "restored 2 keys");
+  }
+  assert.match(await messageOf(copy("half", { at: "snapshot" })), lack);
 });
 
 test("a chain of release 0.13.0 fails for raw keys, until --transactional leaves them out", async () => {

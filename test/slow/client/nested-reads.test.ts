@@ -64,11 +64,11 @@ test("each kind of read conflicts with a later change, unless it is separate", (
       }
   }));
 
-test("snapshots, nested transactions, earlier changes and unread rows do not conflict", () =>
+test("snapshots, separate transactions, earlier changes and unread rows do not conflict", () =>
   withClient(async (client, rival) => {
     const bodies: (() => Promise<unknown>)[] = [
       async () => (await client.snapshot()).get(seat).then(rival),
-      () => client.transaction(() => client.get(seat)).then(rival),
+      () => client.transaction(() => client.get(seat), { separate: true }).then(rival),
       () => rival().then(() => client.get(seat)),
       () => seats.scan(client).next().then(rival),
       () => byName.scan(client, { reverse: true }).next().then(rival),

@@ -21,7 +21,7 @@ export const SERIALIZABLE_BUGS: readonly PlantedBug[] = [
     "T41",
     "a serializable transaction does not validate the keys that it read",
     "txn/transaction",
-    "    unlessAhead(options, this.#serializable)?.addKey(key);\n",
+    "    unlessAhead(options, this.#notes)?.addKey(key);\n",
     "",
   ),
   bug(
