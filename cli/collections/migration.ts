@@ -31,6 +31,7 @@ const DOING: Readonly<Record<MigrationProgress["step"], string>> = {
 export const withFlags = (text: string): string =>
   text
     .replaceAll(/the option `(drop|staged)`/g, "--$1")
+    .replaceAll("the option `dropFields`", "--drop-fields")
     .replaceAll("the option `oldStopped`", "--old-stopped");
 
 export async function runMigration(

@@ -62,7 +62,7 @@ export class Declaration {
     this.format = new TupleFormat(elements, declared.key);
     const version = declared.version ?? 1;
     const prefix = this.format.packLeading([], "prefix");
-    const values = (this.values = valuesOf(prefix, declared, version));
+    const values = (this.values = valuesOf(declared, version));
     this.declared = declared;
     this.schema = formatCodecOf(codecOf(declared.value))?.schema;
     const indexes = declared.indexes ?? {};
@@ -76,7 +76,8 @@ export class Declaration {
         decode: (key, bytes, from) => values.decode(key, bytes, from),
         decodeReplaced: (key, bytes) => values.decodeReplaced(key, bytes),
         isOld: (key, bytes) => values.isOld(key, bytes),
-        ...encodersOf(prefix, declared, version, values),
+        unknownFields: (key, bytes) => values.unknownFields(key, bytes),
+        ...encodersOf(declared, version, values),
       },
       indexes: Object.entries(indexes).map(([name, index]) => this.#schemaOf(name, index)),
     });

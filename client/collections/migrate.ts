@@ -16,6 +16,7 @@ const MIGRATE_RULES: OptionRules = {
   dryRun: FLAG,
   staged: FLAG,
   drop: FLAG,
+  dropFields: FLAG,
   oldStopped: FLAG,
   repairOnly: FLAG,
   onPlan: rule("a function", (value) => typeof value === "function"),

@@ -10,7 +10,7 @@ import type { Codec } from "../typed/codecs.ts";
 import { copyOf, differences, pathText } from "../typed/fields.ts";
 import { formatCodecOf } from "../typed/format-codec.ts";
 import { migrationsOf, runStep } from "../typed/migrations.ts";
-import { MOVE_TRANSFORMS, UPGRADE } from "../typed/remedies.ts";
+import { MOVE_TRANSFORMS, STRIPPED, UPGRADE } from "../typed/remedies.ts";
 import type { StandardSchema } from "../typed/schema.ts";
 import { codecOf, SubspaceValues } from "../typed/subspace-values.ts";
 import { versionOf } from "../typed/version-header.ts";
@@ -26,6 +26,7 @@ const ANY_VALUE: StandardSchema = {
   "~standard": { version: 1, validate: (value) => ({ value }) },
 };
 
+const DROP_FIELDS = "run `rutile ctl migrate FILE --drop-fields`";
 const NO_PLACE =
   "the record has fields that the schema does not know, and `writeAs` stores an earlier version, " +
   "which has no place for them. To keep them, upgrade this program. To remove them, delete the " +
@@ -39,14 +40,13 @@ export function checkFields(what: string, declared: unknown, fields: readonly st
 
 /** The part of the engine's codec that writes values. */
 export function encodersOf(
-  prefix: Key,
   declared: DeclaredValues,
   version: number,
   values: SubspaceValues<unknown, unknown>,
 ): Pick<RecordCodec, "encode" | "encodeOlder" | "encodeForPut"> {
   const encodeOlder = isAbsent(declared.writeAs)
     ? undefined
-    : olderEncoderOf(prefix, declared, version, values);
+    : olderEncoderOf(declared, version, values);
   const isFormat = formatCodecOf(codecOf<unknown, unknown>(declared.value)) !== undefined;
   // An application's codec may change its bytes before they are written.
   const owned = (bytes: Uint8Array): Uint8Array => (isFormat ? bytes : new Uint8Array(bytes));
@@ -79,7 +79,6 @@ export function encodersOf(
  * as it is.
  */
 function olderEncoderOf(
-  prefix: Key,
   declared: DeclaredValues,
   current: number,
   values: SubspaceValues<unknown, unknown>,
@@ -100,7 +99,7 @@ function olderEncoderOf(
   }
   const codec = codecOf<unknown, unknown>(declared.value);
   const output = formatCodecOf(codec)?.schema && ANY_VALUE;
-  const older = new SubspaceValues(prefix, codec, output, migrationsOf({ version }));
+  const older = new SubspaceValues(codec, output, migrationsOf({ version }));
   function writeAndRead(key: Uint8Array, value: unknown): readonly [Uint8Array, unknown] {
     const failing = <T>(problem: string, step: () => T): T => {
       try {
@@ -141,7 +140,6 @@ function olderEncoderOf(
 
 /** The schema is that of the stored value, so it is also `output`. */
 export function valuesOf(
-  prefix: Key,
   declared: DeclaredValues,
   version: number,
 ): SubspaceValues<unknown, unknown> {
@@ -149,15 +147,16 @@ export function valuesOf(
   const codec = codecOf<unknown, unknown>(declared.value);
   const format = formatCodecOf(codec);
   // Only JSON and MessagePack can store a version. Values without one count as version 1 later.
-  const isImplicit = isAbsent(declared.version);
-  if (format === undefined && isImplicit && isAbsent(migrations))
-    return new SubspaceValues(prefix, codec, undefined, undefined);
-  const steps = migrationsOf({ version, migrations }, isImplicit);
-  return new CollectionValues<unknown, unknown>(prefix, declared.value, format?.schema, steps);
+  if (format === undefined && isAbsent(declared.version) && isAbsent(migrations))
+    return new SubspaceValues(codec, undefined, undefined);
+  const steps = migrationsOf({ version, migrations });
+  return new CollectionValues<unknown, unknown>(declared.value, format?.schema, steps);
 }
 
 /** A collection has other remedies than a subspace: it lacks `output`, and has `writeAs`. */
 class CollectionValues<Value, Input> extends SubspaceValues<Value, Input> {
+  protected override readonly ifStripped: string = `${STRIPPED}, or ${DROP_FIELDS}`;
+
   protected override failure(key: Uint8Array, problem: string, cause: unknown): ClientError {
     const error = super.failure(key, problem, cause);
     const ofTransforms = "remove the transforms from the schema, and apply them before the put";

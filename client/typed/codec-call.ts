@@ -24,7 +24,7 @@ export interface CodecCall {
   /** Set for a write that keeps unknown fields. */
   readonly complete: Complete | undefined;
   /** Set for a read whose result the program gets. */
-  readonly sourceOf: (() => Source) | undefined;
+  readonly sourceOf: ((call: CodecCall) => Source) | undefined;
   /** The codec reports here the version of the bytes, or 0 if they have none. */
   storedVersion: number | undefined;
   /** The codec reports here the schema that it has used, and how often it was called. */
@@ -32,10 +32,12 @@ export interface CodecCall {
   uses: number;
   /** The codec reports here the value that it was given, or that it has returned. */
   value: unknown;
-  /** The codec reports here what its schema got and returned, unless a migration came between. */
+  /** The codec reports here what its schema got and returned. */
   read: SchemaRead | undefined;
   /** Whether that read has left out fields. */
   isPartial: boolean;
+  /** Whether the schema got the result of a migration. */
+  isMigrated: boolean;
 }
 
 /** The subspace and the codec may come from two copies of this module. */

@@ -84,7 +84,7 @@ export function formatCodec<Value, Input>(
       const value = during(undefined, () => decode(bytes, call));
       report(call, value);
       if (!call.isPartial || call.sourceOf === undefined) return value as Value;
-      return withOrigins({ stored: call.read!.stored, value }, call.sourceOf()) as Value;
+      return withOrigins({ stored: call.read!.stored, value }, call.sourceOf(call)) as Value;
     },
   };
   formatCodecs.set(codec, { schema });

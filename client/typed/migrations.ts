@@ -14,17 +14,12 @@ interface Step {
 
 export interface Migrations {
   readonly version: number;
-  /** Set for the version 1 of a collection that declares none. */
-  readonly isImplicit: boolean;
   /** By the version of their result. Step 0 converts a stored input to a result. */
   readonly steps: ReadonlyMap<number, Step>;
 }
 
 /** Throws if the declaration is invalid. Returns undefined if it has no version. */
-export function migrationsOf(
-  { version, migrations }: SubspaceOptions,
-  isImplicit: boolean = false,
-): Migrations | undefined {
+export function migrationsOf({ version, migrations }: SubspaceOptions): Migrations | undefined {
   if (isAbsent(version) && isAbsent(migrations)) return undefined;
   if (typeof version !== "number" || !isBetween(version, 1, MAX_VERSION))
     return misuse("version", `an integer from 1 to ${MAX_VERSION}, or left out`, version);
@@ -38,7 +33,7 @@ export function migrationsOf(
     if (typeof convert !== "function") misuse(name, "a function", convert);
     steps.set(Number(to), { name, convert });
   }
-  return { version, isImplicit, steps };
+  return { version, steps };
 }
 
 const isBetween = (value: number, min: number, max: number): boolean =>

@@ -13,9 +13,9 @@ import { partsOf, type SchemaRead, unknownNames } from "./stored-objects.ts";
 
 /** A stored value that a read has returned without some of its fields. */
 export interface Source {
-  /** The prefix of the subspace or collection. */
-  readonly prefix: Key;
   readonly version: number | undefined;
+  /** Whether a migration has returned the fields. No write keeps those. */
+  readonly isMigrated: boolean;
   /** The result of `connectionOf` for the reader. */
   readonly connection: object | undefined;
   readonly key: Key;

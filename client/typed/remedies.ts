@@ -14,7 +14,14 @@ export const NEEDS_OUTPUT: string =
   "`value` transforms nothing, pass the same schema as both. If `version` is a field of your " +
   "own, remove it";
 
+/** The last resort for an object with unknown fields. */
+export const CLONE: string =
+  "Otherwise delete the target key and put structuredClone(value), which loses them, and any that " +
+  "the target has. A clone alone would inherit the target's";
+
 /** For an object with unknown fields that a program puts where they cannot go. */
-export const OTHER_PLACE: string =
-  "To store only the fields that the program sees, put structuredClone(value). To take the " +
-  "others along, add them to both schemas";
+export const OTHER_PLACE: string = `To keep them, use a declaration that knows these fields. ${CLONE}`;
+
+/** For a field that a migration returns and the schema leaves out. */
+export const STRIPPED: string =
+  "To keep it, add it to the schema. To remove it, leave it out in the migration's function";

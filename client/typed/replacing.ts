@@ -5,6 +5,7 @@
  */
 import { EMPTY_KEY, type Key, keyFromBytes } from "../../engine/base/bytes.ts";
 import { stepOptions } from "../core/collections/batches.ts";
+import { conflictOr } from "../core/collections/changed-meanwhile.ts";
 import type { ReadObserver } from "../core/collections/read-observer.ts";
 import type { Completion } from "../core/collections/schema.ts";
 import { internalsOf } from "../core/collections/targets.ts";
@@ -79,14 +80,23 @@ function replaceIn(
   complete: Completion,
 ): Promise<void> {
   const [state, packed] = [stateOf(t), keyFromBytes(key)];
-  const put = (old: Uint8Array | undefined): Promise<void> => t.put(key, complete(old, t), options);
+  async function put(old: Uint8Array | undefined): Promise<void> {
+    let bytes: Uint8Array;
+    try {
+      bytes = complete(old, t);
+    } catch (error) {
+      const parts = partsBehind(t);
+      throw parts ? await conflictOr(error, parts, packed, stepOptions(options)) : error;
+    }
+    await t.put(key, bytes, options);
+  }
   if (writesAtOnce(state, packed)) {
     const { buffer } = state.internals!;
     if (buffer.overrides(packed)) return put(valueOf(buffer.get(packed)!));
     if (state.remembered.has(packed)) return put(state.remembered.get(packed));
   }
   // A pessimistic transaction replaces the newest value, and any other that of its snapshot.
-  const read = isPessimistic(t) ? "getForUpdate" : "get";
+  const read = partsBehind(t)?.options.pessimistic === true ? "getForUpdate" : "get";
   return queuedWrite(state, packed, async () => {
     await put(await (t as Transaction)[read](key, stepOptions(options)));
   });
@@ -198,10 +208,10 @@ function unlessWrapped(t: object): TransactionInternals | undefined {
 }
 
 /** A wrapper may still pass this call on to its transaction. */
-function isPessimistic(t: object): boolean {
+function partsBehind(t: object): TransactionInternals | undefined {
   try {
-    return (t as { [INTERNALS](): TransactionInternals })[INTERNALS]().options.pessimistic === true;
+    return (t as { [INTERNALS](): TransactionInternals })[INTERNALS]();
   } catch {
-    return false;
+    return undefined;
   }
 }

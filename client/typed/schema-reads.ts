@@ -105,18 +105,20 @@ export function readOlder(
   const isShared = format.nativeTypes.includes("Uint8Array");
   const decoded = decodeStored(format, isShared ? new Uint8Array(body) : body);
   const mayBeInput = version === 0 && decoded.notes === undefined;
+  const stored = recordedValue(decoded);
+  // If a migration fails, a write must know which fields it would replace.
+  if (output !== undefined) call.read = { stored, value: undefined };
   const steps = stepsFrom(migrations!, version, mayBeInput);
-  const converted = migrate(steps, recordedValue(decoded));
+  const converted = migrate(steps, stored);
   if (output === undefined) return converted;
-  const read = readOf(output, converted, decoded);
-  // A program that declares a version removes the unknown fields of earlier ones on purpose.
-  if (steps.length === 0 && migrations!.isImplicit) call.read = read;
+  const read = (call.read = readOf(output, converted, decoded));
+  call.isMigrated = steps.length > 0;
   if (read.issues !== undefined) throw rejected(read.issues, version, "convert it in `migrations`");
   refuseChange(changedField(output, read, true));
+  isPartial(read, call);
   if (steps.length > 0) return read.value;
   if (schema === output) refuseChange(changedResult(output, read, decoded));
   if (mayBeInput && schema !== undefined && schema !== output) refuseInput(schema, read.stored);
-  if (migrations!.isImplicit) isPartial(read, call);
   return read.value;
 }
 

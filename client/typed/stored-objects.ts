@@ -1,5 +1,6 @@
 /** Compares a stored value with what a schema has made of it, object by object. */
-import { contentOf, isPlain, type Path, tagOf } from "./fields.ts";
+import { pack } from "./built-ins.ts";
+import { contentOf, fieldAt, isPlain, type Path, tagOf } from "./fields.ts";
 
 export type Fields = Readonly<Record<string, unknown>>;
 
@@ -58,6 +59,22 @@ export function unknownNames({ stored, value }: SchemaRead): Path {
   const items = itemsOf(stored) ?? [];
   return [...items.keys()].slice(itemsOf(value)?.length ?? items.length);
 }
+
+/** The fields of `unknownNames`, with their values. */
+export const unknownPartOf = (read: SchemaRead): Fields =>
+  Object.fromEntries(unknownNames(read).map((name) => [name, fieldAt(read.stored, [name])]));
+
+/** The names of all fields that the schema has left out, with `*` for each position in a list. */
+export function allUnknown(read: SchemaRead, prefix: string = ""): string[] {
+  const nameOf = (name: Path[number]): string => prefix + (typeof name === "string" ? name : "*");
+  const inner = [...partsOf(read)].flatMap(([name, part]) =>
+    isObject(part.stored) ? allUnknown(part, `${nameOf(name)}.`) : [],
+  );
+  return [...new Set([...unknownNames(read).map(nameOf), ...inner])];
+}
+
+/** Equal for values that are stored alike, since one schema gives its fields one order. */
+export const contentId = (value: unknown): string => JSON.stringify(pack(value).value);
 
 /** Whether `value`, which a schema has made of `stored`, lacks a field or an item of that. */
 export const leavesOutFields = (stored: unknown, value: unknown): boolean =>

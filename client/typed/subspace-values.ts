@@ -3,6 +3,7 @@ import { type Key, keyFromBytes, keyToBytes } from "../../engine/base/bytes.ts";
 import { isAbsent, isObject, misuse } from "../core/arguments.ts";
 import { keyMisuse } from "../core/collections/errors.ts";
 import type { Completion, EncodedRecord, ReplacedRecord } from "../core/collections/schema.ts";
+import type { UnknownFields } from "../core/collections/schema.ts";
 import { connectionOf } from "../core/connection.ts";
 import { ClientError } from "../core/errors.ts";
 import { carryOver, type Write } from "./carry-over.ts";
@@ -12,9 +13,10 @@ import { formatCodecOf } from "./format-codec.ts";
 import type { Migrations } from "./migrations.ts";
 import { mayHaveOrigins, type Recognised, recognisedIn, type Source } from "./origins.ts";
 import { SYMBOL_NAME } from "./origins.ts";
-import { NEEDS_OUTPUT, OTHER_PLACE } from "./remedies.ts";
+import { NEEDS_OUTPUT, OTHER_PLACE, STRIPPED } from "./remedies.ts";
 import { isBytesCodec, isSchema, reproduces, type StandardSchema, validated } from "./schema.ts";
 import { traitsOf } from "./schema-traits.ts";
+import { allUnknown } from "./stored-objects.ts";
 import { versionOf } from "./version-header.ts";
 
 const REFUSED = "cannot be given this value";
@@ -32,9 +34,10 @@ export const codecOf = <Value, Input>(
 export class SubspaceValues<Value, Input> {
   /** A codec of the program may hide a schema. */
   readonly mayHaveSchema: boolean;
-  readonly #prefix: Key;
+  /** Such a codec may also return other objects than its schema. */
+  readonly isWrapped: boolean;
+  protected readonly ifStripped: string = STRIPPED;
   readonly #codec: Codec<Value, Input>;
-  readonly #isWrapped: boolean;
   readonly #output: StandardSchema | undefined;
   readonly #migrations: Migrations | undefined;
   /**
@@ -44,7 +47,6 @@ export class SubspaceValues<Value, Input> {
   #hasReadVersion = false;
 
   constructor(
-    prefix: Key,
     given: Codec<Value, Input> | StandardSchema<Input, Value>,
     output: StandardSchema | undefined,
     migrations: Migrations | undefined,
@@ -55,11 +57,10 @@ export class SubspaceValues<Value, Input> {
     if (!isAbsent(output) && !isSchema(output)) misuse("output", "a Standard Schema", output);
     const format = formatCodecOf(codec);
     this.#codec = codec;
-    this.#isWrapped = format === undefined;
+    this.isWrapped = format === undefined;
     this.mayHaveSchema = format
       ? !isAbsent(output ?? format.schema)
       : !WITHOUT_FORMAT.includes(codec);
-    this.#prefix = prefix;
     this.#output = output ?? undefined;
     this.#migrations = migrations;
     if (migrations === undefined) return;
@@ -104,6 +105,13 @@ export class SubspaceValues<Value, Input> {
     return (call.storedVersion ?? version) < version && (steps?.size ?? 0) > 0;
   }
 
+  /** The fields that a read leaves out. */
+  unknownFields(key: Key, bytes: Uint8Array): UnknownFields {
+    const call = this.#callOf(undefined);
+    this.#decodeKey(key, call, bytes);
+    return { names: call.isPartial ? allUnknown(call.read!) : [], isMigrated: call.isMigrated };
+  }
+
   protected failure(key: Uint8Array, problem: string, cause: unknown): ClientError {
     return keyMisuse(key, problem, cause);
   }
@@ -131,12 +139,12 @@ export class SubspaceValues<Value, Input> {
     return (old, t, isOldWhole) => {
       if (recognised.length === 0 && (old === undefined || isOldWhole === true)) return bytes;
       const write: Write = {
-        prefix: this.#prefix,
         version: this.#migrations?.version,
         key,
         hasSchema,
         bytes,
         recognised,
+        ifStripped: this.ifStripped,
         read: (stored) => this.#tryRead(stored),
         encodeWith: (complete) => this.#encodeAgain(bytes, side, complete),
       };
@@ -163,7 +171,7 @@ export class SubspaceValues<Value, Input> {
     if (this.#hasReadVersion)
       throw new Error("the subspace has read a value with a version: declare that `version`");
     // A codec of JSON or MessagePack applies `output` itself.
-    const appliesOutput = this.#isWrapped && this.#migrations === undefined && side === "output";
+    const appliesOutput = this.isWrapped && this.#migrations === undefined && side === "output";
     const given = appliesOutput && this.#output ? checkedOutput(this.#output, value) : value;
     const bytes = during(call, () => this.#codec.encode(given as Input));
     // No format reads an empty value, so no migration can ever convert it a second time.
@@ -199,8 +207,8 @@ export class SubspaceValues<Value, Input> {
   }
 
   #callOfRead(key: Uint8Array | Key, bytes: Uint8Array, from: object | undefined): CodecCall {
-    const sourceOf = (): Source => ({
-      prefix: this.#prefix,
+    const sourceOf = ({ isMigrated }: CodecCall): Source => ({
+      isMigrated,
       version: this.#migrations?.version,
       connection: from && connectionOf(from),
       key: asKey(key),
@@ -210,7 +218,11 @@ export class SubspaceValues<Value, Input> {
     return this.#callOf(undefined, undefined, sourceOf);
   }
 
-  #callOf(side: Side | undefined, complete?: Complete, sourceOf?: () => Source): CodecCall {
+  #callOf(
+    side: Side | undefined,
+    complete?: Complete,
+    sourceOf?: CodecCall["sourceOf"],
+  ): CodecCall {
     return {
       codec: this.#codec,
       output: this.#output,
@@ -224,6 +236,7 @@ export class SubspaceValues<Value, Input> {
       value: undefined,
       read: undefined,
       isPartial: false,
+      isMigrated: false,
     };
   }
 }

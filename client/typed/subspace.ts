@@ -63,8 +63,7 @@ export function subspace<Value, Input>(
   if (elements.length === 0)
     misuse("prefix", "a string or an array with at least one element", prefix);
   const format = new TupleFormat(elements, types.key);
-  const packed = format.packLeading([], "prefix");
-  const values = new SubspaceValues(packed, types.value, types.output, migrationsOf(types));
+  const values = new SubspaceValues(types.value, types.output, migrationsOf(types));
   return new Subspace(format, values);
 }
 

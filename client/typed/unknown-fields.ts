@@ -3,27 +3,30 @@
  * release of the program has added. A write gives each object its own unknown fields back:
  *
  * 1. An object that a read has returned, or a spread copy of it, has those of its origin
- *    (`origins.ts`), wherever it is now.
+ *    (`origins.ts`), wherever it is now in the record.
  * 2. A new record has the top-level ones of the record that it replaces.
  * 3. Any other new object has those of an object at its place that looks the same.
  *
  * If a new object may be a changed or moved one that had unknown fields, the write is refused.
  */
-import { equalBytes, type Key } from "../../engine/base/bytes.ts";
-import { pack } from "./built-ins.ts";
+import { equalBytes } from "../../engine/base/bytes.ts";
 import { copyOf, define, fieldAt, isPlain, isSame, type Path, pathText, tagOf } from "./fields.ts";
+import { hasNewObject, type Placed } from "./new-objects.ts";
 import type { Origin, Recognised, Source } from "./origins.ts";
 import { accepts, isSchema, type StandardSchema } from "./schema.ts";
 import { optionsOf } from "./schema-structure.ts";
 import { fieldsOf, firstUnknown, isObject, itemsOf, listLike } from "./stored-objects.ts";
-import { partsOf, type SchemaRead, unknownNames } from "./stored-objects.ts";
+import {
+  contentId,
+  partsOf,
+  type SchemaRead,
+  unknownNames,
+  unknownPartOf,
+} from "./stored-objects.ts";
 
 /** The value that a write replaces. */
 export interface Replaced extends SchemaRead {
-  readonly key: Key;
   readonly bytes: Uint8Array;
-  /** The transaction has moved it here from another key, so it is no later state of this record. */
-  readonly hasArrived: boolean;
 }
 
 /** A recognised object of the write, with the stored objects that it stands for. */
@@ -37,25 +40,20 @@ const AMBIGUOUS =
   "To keep it, change the object that a read has returned, or a copy such as { ...object }. " +
   "To remove it, delete the record, and then put it under the same key";
 
-/**
- * `next` with the unknown fields of its objects. `next` is a result of `schema`. If the record
- * `isPutAnew` after its deletion, its new objects continue no stored ones.
- */
+/** `next` with the unknown fields of its objects. `next` is a result of `schema`. */
 export function withUnknownFields(
   schema: StandardSchema,
   next: unknown,
   recognised: readonly Recognised[],
   replaced: Replaced | undefined,
-  isPutAnew: boolean,
 ): unknown {
-  const merge = new Merge(recognised, replaced, isPutAnew);
+  const merge = new Merge(recognised, replaced);
   const isNew = !recognised.some(({ path }) => path.length === 0);
   const [unknown] = isNew && replaced && isObject(next) ? unknownNames(replaced) : [];
   if (unknown !== undefined && optionOf(schema, next) !== optionOf(schema, replaced!.value))
     throw ambiguous([unknown], "the new record is of another option of the union");
   const content = merge.merged(next, replaced, []);
-  if (isNew || recognised[0]!.origins.some(({ source }) => source.key === replaced?.key))
-    merge.refuseMoved(replaced);
+  merge.refuseMoved();
   return content;
 }
 
@@ -69,22 +67,18 @@ class Merge {
   readonly #claimed = new Set<unknown>();
   /** The stored objects that new ones continue. */
   readonly #kept = new Set<unknown>();
-  /** The new objects that have no stored one at their place. */
-  readonly #added: object[] = [];
+  /** The new inner objects that get no unknown fields. */
+  readonly #plain: Placed[] = [];
+  /** The unknown fields of the recognised objects that the replaced value does not have as read. */
+  readonly #outdated = new Set<string>();
   readonly #replaced: Replaced | undefined;
-  readonly #isPutAnew: boolean;
   readonly #sources = new Map<Source, SchemaRead>();
   readonly #parts = new Map<SchemaRead, Map<Path[number], SchemaRead>>();
   /** The objects of the replaced value by their known content. It is made when it is needed. */
   #byContent: Map<string, SchemaRead[]> | undefined;
 
-  constructor(
-    recognised: readonly Recognised[],
-    replaced: Replaced | undefined,
-    isPutAnew: boolean,
-  ) {
+  constructor(recognised: readonly Recognised[], replaced: Replaced | undefined) {
     this.#replaced = replaced;
-    this.#isPutAnew = isPutAnew;
     for (const { path, origins, names } of recognised) {
       const reads = origins.map((origin) => this.#resolve(origin));
       for (const { stored } of reads) this.#claimed.add(stored);
@@ -103,7 +97,8 @@ class Merge {
     if (items !== undefined) return this.#mergedList(next, items, reads.at(-1), path);
     const fields = fieldsOf(next);
     if (fields === undefined) return next;
-    if (reads.length === 0) this.#added.push(fields);
+    if (path.length > 0 && !claim && (!before || unknownNames(before).length === 0))
+      this.#plain.push({ path, fields });
     const result = { ...fields };
     let isChanged = false;
     for (const [name, field] of Object.entries(fields)) {
@@ -122,24 +117,29 @@ class Merge {
     return isChanged ? result : next;
   }
 
-  /** Throws if an object with unknown fields is gone, and one that looks the same is new. */
-  refuseMoved(replaced: SchemaRead | undefined): void {
-    if (replaced === undefined || this.#added.length === 0) return;
-    const added = new Set(this.#added.map(contentId));
-    for (const [path, read] of this.#objectsIn(replaced)) {
-      if (this.#claimed.has(read.stored) || this.#kept.has(read.stored)) continue;
+  /** Throws if an object with unknown fields is gone, and the record has a new one anywhere. */
+  refuseMoved(): void {
+    if (this.#replaced === undefined || this.#plain.length === 0) return;
+    const [others, gone]: [Placed[], Placed[]] = [[], []];
+    let lost: Path | undefined;
+    for (const [path, read] of this.#objectsIn(this.#replaced)) {
+      const fields = fieldsOf(read.value);
+      if (!fields || path.length === 0 || this.#claimed.has(read.stored)) continue;
       const [name] = unknownNames(read);
-      if (name !== undefined && added.has(contentId(read.value)))
-        throw ambiguous(
-          [...path, name],
-          "the object that has it is gone, and a new one looks the same",
-        );
+      if (name === undefined) others.push({ path, fields });
+      else if (!this.#kept.has(read.stored) && !this.#outdated.has(unknownId(read))) {
+        gone.push({ path, fields });
+        lost ??= [...path, name];
+      }
     }
+    if (lost !== undefined && hasNewObject(this.#plain, others, gone))
+      throw ambiguous(lost, "the object that has it is gone, and the record has a new one");
   }
 
   /** The stored object that a new one continues, if any. */
   #predecessor(next: object, old: SchemaRead | undefined, path: Path): SchemaRead | undefined {
-    if (old === undefined || this.#isPutAnew || this.#claimed.has(old.stored)) return undefined;
+    // After the deletion of the record, its new objects continue no stored ones.
+    if (old === undefined || !this.#replaced || this.#claimed.has(old.stored)) return undefined;
     const isSameKind = isPlain(old.stored) ? fieldsOf(next) : itemsOf(old.stored) && itemsOf(next);
     if (!isSameKind) {
       const lost = firstUnknown(old.stored, old.value, this.#claimed);
@@ -189,7 +189,7 @@ class Merge {
     const refuse = (part: SchemaRead, why: string): never => {
       throw ambiguous([...path, parts.indexOf(part), ...lostIn(part)!], why);
     };
-    if (this.#isPutAnew || !parts.some(lostIn)) return [];
+    if (!this.#replaced || !parts.some(lostIn)) return [];
     const isNew = (i: number): boolean => !this.#claims.has(JSON.stringify([...path, i]));
     const idOf = (item: unknown): string => contentId(isMap ? (item as unknown[])[0] : item);
     if (!isMap && parts.every(({ value }, i) => isNew(i) && isSame(value, items[i]))) return parts;
@@ -198,17 +198,13 @@ class Merge {
     const mixed = new Set(
       equal.values().filter((all) => all.some(({ stored }) => !isSame(stored, all[0]!.stored))),
     );
-    let hasOthers = false;
-    const paired = items.map((item, i) => {
+    return items.map((item, i) => {
       if (!isObject(item) || !isNew(i)) return undefined;
       const twins = equal.get(idOf(item));
       const twin = twins && mixed.has(twins) ? twins.find(lostIn) : undefined;
       if (twin !== undefined) refuse(twin, "several items of the list look the same");
-      hasOthers ||= !twins?.length;
       return twins?.pop();
     });
-    const gone = hasOthers && !isMap ? [...equal.values()].flat().find(lostIn) : undefined;
-    return gone ? refuse(gone, "the item that has it is gone, and the list has a new one") : paired;
   }
 
   /**
@@ -217,10 +213,9 @@ class Merge {
    */
   #resolve({ source, path }: Origin): SchemaRead {
     const replaced = this.#replaced;
-    const isHere = source.key === replaced?.key && !replaced.hasArrived;
     const sourceRead = this.#sources.getOrInsertComputed(source, () => source.read());
     const own = this.#partAt(sourceRead, path)!;
-    if (!isHere) return own;
+    if (replaced === undefined) return own;
     const atPlace = this.#partAt(replaced, path);
     if (atPlace !== undefined && (path.length === 0 || equalBytes(source.bytes, replaced.bytes)))
       return narrowed(atPlace, own);
@@ -231,7 +226,9 @@ class Merge {
     const alike = this.#byContent.get(contentId(own.value)) ?? [];
     if (alike.length === 1) return alike[0]!;
     const untouched = alike.find(({ stored }) => isSame(stored, own.stored));
-    return untouched ?? alike.find((one) => one === atPlace) ?? own;
+    const found = untouched ?? alike.find((one) => one === atPlace);
+    if (found === undefined) this.#outdated.add(unknownId(own));
+    return found ?? own;
   }
 
   #partAt(read: SchemaRead, path: Path): SchemaRead | undefined {
@@ -261,8 +258,7 @@ function narrowed(current: SchemaRead, own: SchemaRead): SchemaRead {
   return { stored: current.stored, value: Object.fromEntries(seen) };
 }
 
-/** Equal for values that are stored alike, since one schema gives its fields one order. */
-const contentId = (value: unknown): string => JSON.stringify(pack(value).value);
+const unknownId = (read: SchemaRead): string => contentId(unknownPartOf(read));
 
 const optionOf = (schema: StandardSchema, value: unknown): unknown =>
   optionsOf(schema)?.find((option) => isSchema(option) && accepts(option, copyOf(value)));

@@ -14,6 +14,7 @@ interface MigrateFlags extends SessionFlags {
   readonly dryRun?: true;
   readonly staged?: true;
   readonly drop?: true;
+  readonly dropFields?: true;
   readonly oldStopped?: true;
   readonly yes?: true;
 }
@@ -35,7 +36,7 @@ const STATES: Readonly<Record<IndexPlan["state"], string>> = {
 
 export async function migrateFile(reference: string, flags: MigrateFlags): Promise<void> {
   const all = await loadCollections(reference);
-  const { dryRun = false, staged, drop, oldStopped } = flags;
+  const { dryRun = false, staged, drop, dropFields, oldStopped } = flags;
   const printJson = (plans: readonly MigrationPlan[], applied: boolean): void =>
     print(flags, { plans: plans.map(withFlagsIn), applied }, () => []);
   async function onPlan(plans: readonly MigrationPlan[]): Promise<void> {
@@ -55,7 +56,7 @@ export async function migrateFile(reference: string, flags: MigrateFlags): Promi
     await demandConsent("migrate", losses);
   }
   const plans = await withSession({ ...flags, readOnly: dryRun }, (session) =>
-    runMigration(targetOf(session), all, { dryRun, staged, drop, oldStopped, onPlan }),
+    runMigration(targetOf(session), all, { dryRun, staged, drop, dropFields, oldStopped, onPlan }),
   );
   printJson(plans, !dryRun);
   if (!flags.json) print({}, {}, () => [outcomeOf(plans, dryRun)]);

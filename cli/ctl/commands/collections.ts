@@ -14,10 +14,16 @@ export const INDEX: Option = new Option(
   "with --collection: use this index, whose elements replace the key's",
 );
 
+export const DROP_FIELDS: Option = new Option(
+  "--drop-fields",
+  "with --collection: leave out the stored fields that the schema lacks",
+);
+
 export const MIGRATE_OPTIONS: readonly Option[] = [
   new Option("--dry-run", "only print the plan"),
   new Option("--staged", "also build the indexes that are declared as staged"),
   new Option("--drop", "drop the stored indexes that the file lacks or declares differently"),
+  new Option("--drop-fields", "erase the fields that a migration returns and the schema lacks"),
   new Option(
     "--old-stopped",
     "repair an index whose function has changed; no process has the old one",
@@ -101,6 +107,7 @@ export const orThrough =
     if (flags.collection !== undefined) return lazily(name)(...values);
     for (const option of ["index", "damaged"])
       if (flags[option] !== undefined) usage(`--${option} needs --collection`);
+    if (flags["dropFields"] !== undefined) usage("--drop-fields needs --collection");
     const stray = IMPORT_OPTIONS.find((option) => flags[option.attributeName()] !== undefined);
     if (name === "importRecords" && stray !== undefined) usage(`${stray.long} needs --collection`);
     return plain(...values);

@@ -22,6 +22,7 @@ import { watch } from "../live/watch.ts";
 import { put, remove } from "../live/writes.ts";
 import { collectionOption, repairOption } from "../../collections/option.ts";
 import {
+  DROP_FIELDS,
   examples,
   IMPORT_HELP,
   IMPORT_OPTIONS,
@@ -192,6 +193,7 @@ function addLiveCommands(ctl: Command): void {
     [
       COLLECTION,
       INDEX,
+      DROP_FIELDS,
       RAW,
       new Option(
         "--transactional",

@@ -97,3 +97,9 @@ export function encodeForPut<Value>(
 /** The bytes of `encodeForPut`, for a key that has no record. */
 export const encodeRecord = <Value>(layout: Layout<Value>, key: Key, value: Value): Uint8Array =>
   encodeForPut(layout, key, value).bytes;
+
+/** The fields of an old record that its migration returns, and that the schema then leaves out. */
+export function strippedFields({ codec }: Layout, { key, value }: Pair): readonly string[] {
+  const unknown = codec.unknownFields?.(key, value);
+  return unknown?.isMigrated === true ? unknown.names : [];
+}

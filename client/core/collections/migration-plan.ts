@@ -6,9 +6,11 @@ import type { ReadOptions } from "../reads/snapshot.ts";
 import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
 import { changesEntries } from "./audit.ts";
 import { firstKey, inBatches, type Reader, stepOptions } from "./batches.ts";
+import { strippedFields } from "./changes.ts";
 import { compareAll } from "./comparison.ts";
 import { findDuplicates } from "./duplicate-search.ts";
 import { duplicateText, keyMisuse } from "./errors.ts";
+import { FieldCounts } from "./field-counts.ts";
 import { beforeVersion, decide, decideRepair, type Decision } from "./index-plan.ts";
 import { clusterOf } from "./leases.ts";
 import type { IndexLayout, Layout } from "./layout.ts";
@@ -31,6 +33,7 @@ interface Survey {
   readonly problems: string[];
   /** The names of the indexes whose entries a migration changes. */
   readonly changed: Set<string>;
+  readonly stripped: FieldCounts;
 }
 
 /** A plan, with the definition on which it rests. */
@@ -60,7 +63,13 @@ export async function planMigration(
   const bytes = await client.get(keyToBytes(layout.definitionKey), retry);
   const { indexes: stored = [], dropped = [] } = bytes ? decodeDefinition(title, bytes) : {};
   const records = await countRecords(client, layout, layout.records, retry);
-  const survey: Survey = { old: 0, unreadable: 0, problems: [], changed: new Set() };
+  const survey: Survey = {
+    old: 0,
+    unreadable: 0,
+    problems: [],
+    changed: new Set(),
+    stripped: new FieldCounts(),
+  };
   /** The names of the indexes whose entries differ from what their functions give. */
   const differing = new Set<string>();
   const decisionOf = (name: string): Decision =>
@@ -111,6 +120,14 @@ export async function planMigration(
     notes.push(`The old records of ${title} stay as they are, because it declares \`writeAs\`.`);
   if (rewrites)
     refused.push(`${beforeVersion(layout)} will fail when it reads a rewritten record.`);
+  if (rewrites && survey.stripped.records > 0) {
+    const loss = `The rewrite of ${title} erases fields that its schema does not know: ${survey.stripped.toString()}.`;
+    if (options.dropFields === true) notes.push(loss);
+    else
+      obstacles.push(
+        `${loss} To keep them, add them to the schema. To erase them, pass the option \`dropFields\`.`,
+      );
+  }
   if (survey.unreadable > 0)
     obstacles.push(
       `The declaration of ${title} cannot read, convert or index ${survey.unreadable} of its ` +
@@ -211,12 +228,14 @@ async function surveyRecords(
     for (const index of outdated)
       if (!survey.changed.has(index.name) && (await changesEntries(index, reader, old, step)))
         survey.changed.add(index.name);
-    return { seen: pairs.length, old: old.length, problems };
+    const stripped = old.map((record) => strippedFields(layout, record));
+    return { seen: pairs.length, old: old.length, problems, stripped };
   };
   let done = 0;
   report(done);
   for await (const batch of inBatches(client, { ...layout.records }, retry, examine, outdated)) {
     survey.old += batch.old;
+    for (const names of batch.stripped) survey.stripped.add(names);
     survey.unreadable += batch.problems.length;
     survey.problems.push(...batch.problems.slice(0, MAX_NAMED_PROBLEMS - survey.problems.length));
     report((done += batch.seen));

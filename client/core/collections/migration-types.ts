@@ -9,6 +9,8 @@ export interface MigrateOptions extends MaintenanceOptions {
   readonly staged?: boolean | undefined;
   /** Drops each stored index that is not declared, and replaces one that is declared otherwise. */
   readonly drop?: boolean | undefined;
+  /** Erases the fields that a migration's function returns, and that the schema does not know. */
+  readonly dropFields?: boolean | undefined;
   /** Says that no process has an index's old function, so that a `changed` index is repaired. */
   readonly oldStopped?: boolean | undefined;
   /** Only repairs the indexes that a partial restore or import has marked. */
@@ -33,7 +35,7 @@ export interface MigrationPlan {
   readonly rewrites: boolean;
   /** The declared indexes, and then those that are only stored. */
   readonly indexes: readonly IndexPlan[];
-  /** Sentences that say what is left as it is, or is unavailable meanwhile. */
+  /** Sentences that say what is left as it is, is erased, or is unavailable meanwhile. */
   readonly notes: readonly string[];
   /** Sentences that say which running releases would fail afterwards. */
   readonly refused: readonly string[];

@@ -16,6 +16,7 @@ import { expiringAt } from "../txn/internal-options.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import type { RetryOptions, TxnClient } from "../txn/txn-client.ts";
 import { inBatches, stepOptions } from "./batches.ts";
+import { strippedFields } from "./changes.ts";
 import { storeComparison } from "./comparison.ts";
 import { dropAsPlanned } from "./drop.ts";
 import { IndexWork } from "./index-work.ts";
@@ -191,10 +192,11 @@ async function rewriteRecords(
     const put = async (record: Pair): Promise<void> => {
       const { key, value, expiresAtMs } = record;
       replaced.remember(key, record);
-      await putRecord(t, layout, key, codec.decode(key, value), {
-        ...step,
-        ...expiringAt(expiresAtMs),
-      });
+      const [next, given] = [codec.decode(key, value), { ...step, ...expiringAt(expiresAtMs) }];
+      if (options.dropFields !== true || strippedFields(layout, record).length === 0)
+        return await putRecord(t, layout, key, next, given);
+      const bytes = codec.encode(key, next);
+      await writerOf(t).write({ type: "put", layout, key, bytes, options: given });
     };
     hasTried ||= old.length > 0;
     await Promise.all(old.map(put));

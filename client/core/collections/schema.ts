@@ -34,6 +34,14 @@ export interface RecordCodec<Value = unknown> {
   encodeForPut?(record: Key, value: Value): EncodedRecord;
   /** As `decode`, for such a codec. The result spares a `Completion` its own read of the record. */
   decodeReplaced?(record: Key, bytes: Uint8Array): ReplacedRecord<Value>;
+  /** What `decode` leaves out of this value. It may throw as `decode` does. */
+  unknownFields?(record: Key, bytes: Uint8Array): UnknownFields;
+}
+
+export interface UnknownFields {
+  readonly names: readonly string[];
+  /** Whether a migration has returned them. A put is then refused, because it cannot keep them. */
+  readonly isMigrated: boolean;
 }
 
 export interface ReplacedRecord<Value = unknown> {

@@ -34,6 +34,7 @@ import type { TransactionInternals } from "../txn/internals.ts";
 import type { Transaction } from "../txn/transaction.ts";
 import { stepOptions } from "./batches.ts";
 import { CallQueue } from "./call-queue.ts";
+import { conflictOr } from "./changed-meanwhile.ts";
 import type { EntryChange } from "./changes.ts";
 import { mayBeDeleted, predates } from "./definition.ts";
 import { duplicateError, notedError, spoiledError } from "./errors.ts";
@@ -194,8 +195,13 @@ export class Writer {
     const next = bytes && { key, value: bytes, expiresAtMs };
     const { written, kept, isOldWhole } =
       plannedChanges(prepared, old) ?? changesOfWrite(this.parts, write, stored, { old, next });
-    const value =
-      write.complete?.(type === "put" ? old?.value : undefined, this.#t, isOldWhole) ?? bytes;
+    let value = bytes;
+    try {
+      value =
+        write.complete?.(type === "put" ? old?.value : undefined, this.#t, isOldWhole) ?? bytes;
+    } catch (error) {
+      throw await conflictOr(error, this.parts, key, options);
+    }
     const unique = uniqueEntriesOf(written);
     if (unique.length >= MIN_SHARED_READS && !unique.every((entry) => replaced.isAtHand(entry))) {
       if (this.#isPessimistic) await replaced.lock(unique, options);

@@ -10,7 +10,7 @@ import { type BytesLike, keyOf, type KeyValue, type Pair, userPair } from "../by
 import type { Cluster } from "../routing/cluster.ts";
 
 /** The method of a reader that returns its internal interface. Each release has another one. */
-export const INTERNALS: unique symbol = Symbol.for("rutile.internals/0.15");
+export const INTERNALS: unique symbol = Symbol.for("rutile.internals/0.16");
 /** A property, because a program's proxy may take each method that it is asked for as its own. */
 const IGNORES_LOCKS = Symbol.for("rutile.Snapshot.ignoresLocks");
 

@@ -90,7 +90,7 @@ test("a put decodes the old record again only if that has unknown fields, which 
 
 test("a waiting write holds neither the program's value nor the call of its codec", async () => {
   const prefix = "p" as Key;
-  const values = new SubspaceValues(prefix, z.object({ id: z.int() }), undefined, undefined);
+  const values = new SubspaceValues(z.object({ id: z.int() }), undefined, undefined);
   // The call refers to the value.
   const given = new WeakRef({ id: 1 });
   const { bytes, complete } = values.encode(prefix, given.deref()!, undefined);

@@ -71,7 +71,12 @@ test("a removed field is erased, and no password is hashed again", async () => {
   const stored = '{"password":"hash 1","card":"4111"},{"transformed":[["password"]],"output":{}}';
   const cell = { bytes: codecs.text.encode(`[ "rutile/output",${stored}]`) };
   const client = clientOf(cell);
-  const after = spaceOf(form.extend({ terms: z.literal(true) }), { output, version: 1 });
+  const migrations = { 1: ({ card: _card, ...rest }: any) => rest };
+  const after = spaceOf(form.extend({ terms: z.literal(true) }), {
+    output,
+    version: 1,
+    migrations,
+  });
   deepStrictEqual(await after.get(client, [1]), { password: "hash 1" });
   await after.putOutput(client, [1], await after.get(client, [1]));
   assert.is(codecs.text.decode(cell.bytes), 'rutile/v1 {"password":"hash 1"}');

@@ -1,5 +1,6 @@
 /** A process that writes a record back keeps the fields that its schema does not know. */
 import { deepStrictEqual, ok, rejects } from "node:assert/strict";
+import { AsyncResource } from "node:async_hooks";
 import { mock } from "node:test";
 import { type } from "arktype";
 import * as v from "valibot";
@@ -72,16 +73,34 @@ for (const [kind, declare] of Object.entries(KINDS)) {
       deepStrictEqual(await newer.get(client, [1]), { name: "Bob" });
     }));
 
-  test(`${kind}: a result that moves to another key keeps its fields`, () =>
+  test(`${kind}: a record that is written back gets no fields of its key's next owner`, () =>
     withClient(async (client) => {
       const [older, newer] = releases(person, declare);
-      await Promise.all([ada, bob].map((user, id) => newer.put(client, [id], user)));
-      await client.transaction(async (t) => {
-        const [first, second] = await older.batchGet(t, [[0], [1]]);
-        await older.put(t, [1], first);
-        await older.insert(t, [2], second);
-      });
-      deepStrictEqual(await newer.batchGet(client, [[1], [2]]), [ada, bob]);
+      await newer.put(client, [1], ada);
+      const read = await older.get(client, [1]);
+      await newer.delete(client, [1]);
+      await newer.put(client, [1], bob);
+      const refusal = { reason: "misuse", message: /may have another record.*"phone"/ };
+      await rejects(older.put(client, [1], { ...read, name: "Eve" }), refusal);
+      deepStrictEqual(await newer.get(client, [1]), bob);
+    }));
+
+  test(`${kind}: a transaction that loses a race runs again instead of being refused`, () =>
+    withClient(async (client) => {
+      const [older, newer] = releases(person, declare);
+      const rival = AsyncResource.bind(() => newer.put(client, [1], bob));
+      for (const pessimistic of [false, true]) {
+        await newer.put(client, [1], ada);
+        let runs = 0;
+        const body = async (t: object): Promise<void> => {
+          if (!pessimistic && runs++ === 0) await rival();
+          const read = await older.get(pessimistic ? t : client, [1]);
+          if (pessimistic && runs++ === 0) await rival();
+          await older.put(t, [1], { ...read, name: `${read.name}!` });
+        };
+        await client.transaction(body, { pessimistic });
+        deepStrictEqual(await newer.get(client, [1]), { ...bob, name: "Bob!" });
+      }
     }));
 
   test(`${kind}: a new object keeps the top-level fields of a key that was never read`, () =>
@@ -92,7 +111,7 @@ for (const [kind, declare] of Object.entries(KINDS)) {
       deepStrictEqual(await newer.get(client, [1]), { ...ada, name: "Eve" });
     }));
 
-  test(`${kind}: no field reaches another collection or database, and the refusal names both ways`, () =>
+  test(`${kind}: no field reaches another key or database, and the refusal names both ways`, () =>
     withClient((client) =>
       withClient(async (elsewhere) => {
         const [users, newerUsers] = releases(person, declare);
@@ -103,9 +122,10 @@ for (const [kind, declare] of Object.entries(KINDS)) {
         const read = await users.get(client, [1]);
         const refusal = {
           reason: "misuse",
-          message: /such as "phone".*never copied.*structuredClone\(value\).*add them to both/,
+          message: /"phone".*declaration that knows.*delete the target.*Clone.*loses them/,
         };
         for (const copy of [
+          () => users.put(client, [2], read),
           () => directory.put(client, [1], read),
           () => client.transaction((t) => directory.insert(t, [1], { ...read })),
           () => events.put(client, [1], { of: [read] }),
@@ -117,23 +137,6 @@ for (const [kind, declare] of Object.entries(KINDS)) {
         deepStrictEqual(await newerDirectory.get(client, [1]), { name: "Ada" });
       }),
     ));
-
-  test(`${kind}: a swap with a record that has no unknown fields is refused, or follows a deletion`, () =>
-    withClient(async (client) => {
-      const [older, newer] = releases(person, declare);
-      const eve = { name: "Eve" };
-      await Promise.all([ada, eve].map((user, id) => newer.put(client, [id], user)));
-      const swap = (ids: number[], deletes: boolean) =>
-        client.transaction(async (t) => {
-          const read = await older.batchGet(t, [[0], [1]]);
-          if (deletes) await older.delete(t, [0]);
-          for (const id of ids) await older.put(t, [id], { ...read[1 - id] });
-        });
-      await rejects(swap([0, 1], false), /two records would have.*delete its old key/);
-      await rejects(swap([1, 0], false), /two records would have.*delete its old key/);
-      await swap([0, 1], true);
-      deepStrictEqual(await newer.batchGet(client, [[0], [1]]), [eve, ada]);
-    }));
 
   test(`${kind}: a value that the schema rejects is replaced only if no field is lost`, () =>
     withClient(async (client) => {
@@ -256,18 +259,37 @@ test("fields do not pass to a new object of another option of a union", () =>
     }
   }));
 
-test("only a version that is declared removes a field", () =>
+test("a value without a version keeps its fields when it gets version 1", () =>
   withClient(async (client) => {
-    const plain = subspace("removed field", { key, value: codecs.json() });
-    for (const [more, expected] of [
-      [{}, ada],
-      [{ version: 2, migrations: { 2: (old: unknown) => old } }, { name: "Ada" }],
-    ] as const) {
+    const plain = subspace("first version", { key, value: codecs.json() });
+    for (const more of [{}, { version: 1 }]) {
       await client.put(plain.pack([1]), JSON.stringify(ada));
-      const users = collection("removed field", { key, value: person, ...more });
+      const users = collection("first version", { key, value: person, ...more });
       await users.put(client, [1], (await users.get(client, [1]))!);
-      deepStrictEqual(await plain.get(client, [1]), expected);
+      deepStrictEqual(await plain.get(client, [1]), ada);
     }
+  }));
+
+test("a put over a record whose migration is missing erases no field", () =>
+  withClient(async (client) => {
+    await collection("no migration", { key, value: z.unknown() }).put(client, [1], ada);
+    const users = collection("no migration", { key, value: person, version: 2 });
+    await rejects(users.put(client, [1], { name: "Eve" }), /may erase fields.*add migrations/);
+  }));
+
+test("an item may be removed while an object without unknown fields is edited", () =>
+  withClient(async (client) => {
+    const sum = z.object({ name: z.string(), count: z.int() });
+    const cart = z.object({ items: z.array(person), sum, log: z.array(z.object({ at: z.int() })) });
+    const stored = { items: [ada, bob], sum: { name: "all", count: 2 }, log: [{ at: 1 }] };
+    const removed = (read: any) => ({
+      ...read,
+      items: read.items.slice(1),
+      sum: { ...read.sum, count: 1 },
+    });
+    deepStrictEqual(await updated(client, cart, stored, removed), removed(stored));
+    const logged = (read: any) => ({ ...removed(read), log: [...read.log, { at: 2 }] });
+    await rejects(updated(client, cart, stored, logged), UNCLEAR);
   }));
 
 test("`writeAs` refuses a write that would lose a value", () =>
@@ -283,7 +305,7 @@ test("`writeAs` refuses a write that would lose a value", () =>
     const older = collection("write as", { ...version2, value: person, writeAs });
     const read = (await older.get(client, [1]))!;
     await rejects(older.put(client, [1], { name: "Eve" }), /has no place for them/);
-    await rejects(older.put(client, [2], read), /has no place for them/);
+    await rejects(older.put(client, [1], read), /has no place for them/);
     deepStrictEqual(await users.get(client, [1]), { ...ada, rank: 1 });
   }));
 

@@ -92,4 +92,36 @@ test("--overwrite keeps the fields that the schema does not know, or writes noth
   );
 });
 
+test("export and migrate name the fields that they would drop, and need a flag", async () => {
+  const fields = "n: z.int(), in: z.array(z.object({ a: z.int() }))";
+  const wide = table(`key: ["integer"], value: z.any()`);
+  const narrow = table(`key: ["integer"], value: z.object({ ${fields} })`);
+  const next = table(
+    `key: ["integer"], value: z.object({ ${fields} }), version: 2, migrations: { 2: (old) => old }`,
+  );
+  const [ctl, copy] = [ctlWith("--data-dir", scratch()), join(scratch(), "copy.jsonl")];
+  const values = ['{"n":0,"in":[]}', '{"n":1,"in":[],"x":1}', '{"n":2,"in":[{"a":1,"y":1}],"x":1}'];
+  const file = saved(values.map((value, id) => `{"key":[${id}],"value":${value}}`).join("\n"));
+  await ctl.says(`import ${file} --collection ${wide.module}`, /^0 imported 3/);
+  const refusal = /^4 .*"x" in 2 records, "in.\*.y" in 1 record.*--drop-fields/s;
+  for (const { module } of [narrow, next])
+    await ctl.says(`export ${copy} --collection ${module}`, refusal);
+  await ctl.says(`export ${copy} --collection ${narrow.module} --drop-fields`, /^0 exported 3/);
+  await ctl.says(`migrate ${next.module}`, refusal);
+  await ctl.says(`migrate ${next.module} --drop-fields`, /^0 .*note: .*"x" in 2 records.*done/s);
+  await ctl.says(`export ${copy}2 --collection ${next.module}`, /^0 exported 3/);
+});
+
+test("a wide space before a cell of CSV does not hide the quotation marks of later cells", async () => {
+  const texts = table(
+    `key: ["integer"], value: z.object({ a: z.string(), b: z.string().nullable() })`,
+  );
+  const file = saved('id, a, b\n1, \u3000x, ""\n2, \u2003\u00a0\ufffd, \n3, \u3000"", ""\n', "csv");
+  same(await texts.values(file), [
+    { a: "x", b: "" },
+    { a: "\ufffd", b: null },
+    { a: "", b: "" },
+  ]);
+});
+
 test.run();
