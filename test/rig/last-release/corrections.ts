@@ -9,7 +9,26 @@ export interface Correction {
   readonly matches: (difference: Difference) => boolean;
 }
 
-const CORRECTIONS: readonly Correction[] = [];
+const SYMBOL = /(?:, )?Symbol\(unknown fields\): UnknownFields (?:\[UnknownFields\] )?\{\}/g;
+const withoutSymbols = (step: Difference["older"]): string =>
+  JSON.stringify(step).replaceAll(SYMBOL, "").replaceAll("{  }", "{}");
+
+const CORRECTIONS: readonly Correction[] = [
+  {
+    releases: ["0.15.0"],
+    text: "a migrated object with unknown fields has their symbol",
+    matches: ({ older, newer }) =>
+      newer.call.startsWith("get with ") && withoutSymbols(older) === withoutSymbols(newer),
+  },
+  {
+    releases: ["0.15.0"],
+    text: "a put erases no field that a migration returns",
+    matches: ({ newer }) =>
+      newer.call === "update a value that no schema has checked" &&
+      // A record of Zod rejects the symbol first.
+      /the migration returns it|A read has left out fields/.test(JSON.stringify(newer.result)),
+  },
+];
 
 /** `version` is that of the older build. */
 export const correctionOf = (
