@@ -275,8 +275,8 @@ test("npm run check passes its arguments to the named check, and lists the names
   assert.is(check("release", "--resume").stdout, ".ci/release --resume\n");
   assert.is(check("ci").stdout, ".ci/run\n");
   assert.match(
-    check("wine", "raft/").stdout,
-    /^run -s build\n.* dist\/test\/tools\/wine\/main.js raft\/\n$/,
+    check("macos", "raft/").stdout,
+    /^run -s build\n.* dist\/test\/tools\/macos\/main.js raft\/\n$/,
   );
   for (const { status, stdout } of [check(), check("setup.sh")]) {
     assert.is(status, 2);

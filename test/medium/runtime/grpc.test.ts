@@ -9,7 +9,6 @@ import { suite } from "../../harness.ts";
 import { eventually } from "../../rig/runtime/eventually.ts";
 import { ECHO_SERVICE, startEchoServer } from "../../rig/runtime/echo-service.ts";
 import type { EchoServer } from "../../rig/runtime/echo-service.ts";
-import { needsLongWrites } from "../../rig/systems/needs.ts";
 
 const test = suite("runtime/grpc server");
 const { Unary, Collect, Repeat, Chat } = ECHO_SERVICE.methods;
@@ -241,7 +240,6 @@ for (const encoding of ["gzip", "deflate"] as const) {
 
 test("a thousand calls at once on one connection are all answered", () =>
   withServer(async (client, server) => {
-    needsLongWrites();
     const words = Array.from({ length: 1000 }, (_, i) => `w${i}`);
     const outcomes = await Promise.all(words.map((word) => unary(client, Unary, word)));
     assert.equal(

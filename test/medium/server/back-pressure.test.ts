@@ -29,7 +29,6 @@ import { createServiceHandler } from "../../../server/service/handler.ts";
 import { Requests } from "../../../server/service/requests.ts";
 import { suite } from "../../harness.ts";
 import { eventually } from "../../rig/runtime/eventually.ts";
-import { needsLongWrites } from "../../rig/systems/needs.ts";
 
 const test = suite("runtime/back-pressure");
 const { RawGet, RawCompareAndSwap, BatchCommands } = TIKV_SERVICE.methods;
@@ -110,7 +109,6 @@ function batchOf(count: number): BatchCommandsRequest {
 for (const shape of ["unary calls", "one batch"]) {
   test(`1,500 unread gets of 1 MiB as ${shape} stay within the limit, and others are served`, () =>
     withStore(async ({ address, seen, unsent, send }) => {
-      if (shape === "unary calls") needsLongWrites();
       if (shape === "one batch") send(BatchCommands, batchOf(1500));
       else for (let i = 0; i < 1500; i++) send(RawGet, GET);
       await eventually("the limit is reached", () => unsent() >= CONNECTION_UNSENT_BYTES);

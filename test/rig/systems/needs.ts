@@ -31,21 +31,8 @@ export function needsUnix(feature: (typeof UNIX)[number]): void {
   if (IS_WINDOWS) skip(`${ONLY_UNIX} ${feature}`);
 }
 
-const NOT_WINE = "Wine sends at most 1,024 buffers at once";
-
-/** Node's HTTP/2 client passes a buffer or more for each call of a burst. */
-export function needsLongWrites(): void {
-  if (IS_WINDOWS && process.env["WINEPREFIX"] !== undefined) skip(NOT_WINE);
-}
-
 /** The reasons for which the release check lets a test skip on macOS. */
 export const MACOS_SKIPS: readonly string[] = [
   ...LINUX.map((feature) => `${ONLY_LINUX} ${feature}`),
   ...["ldb", "sst_dump", "OpenSSL"].map((program) => `${program} is not installed`),
-];
-
-export const WINE_SKIPS: readonly string[] = [
-  ...MACOS_SKIPS,
-  NOT_WINE,
-  ...UNIX.map((feature) => `${ONLY_UNIX} ${feature}`),
 ];

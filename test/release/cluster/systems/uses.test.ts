@@ -1,4 +1,4 @@
-/** What must work on a developer's machine. The checks `macos` and `wine` run it too. */
+/** What must work on a developer's machine. The check `macos` runs it too. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
