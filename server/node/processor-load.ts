@@ -37,8 +37,9 @@ export function readSchedstat(): readonly number[] {
 }
 
 /**
- * The event loop's `active` time includes the wait for a processor, except that after a wake-up. On
- * a busy host even a light load waits there most of the time, so that counts only in proportion.
+ * The event loop's `active` time includes most waits for a processor, but not the wait between a
+ * wake-up and the thread's start, which only `runnable` has. On a busy host even a light load waits
+ * there most of the time, so that wait counts only in proportion to the active time.
  */
 export const busyTime = (active: number, runnable: number): number =>
   Math.min(Math.max(active, runnable), (1 + MAX_WAKE_UP_SHARE) * active);

@@ -1,7 +1,10 @@
 /**
  * Notices directories that were restored or cloned. PD gives each store a mark with every heartbeat
- * response. The store writes it to its log and returns it. A mark that the catalog's history lacks
- * shows that PD is on an older copy; a store that registers with less than it has returned is.
+ * response. The store writes it to its log and returns it.
+ *
+ * - If a store returns a mark that the catalog's history lacks, PD runs on an older copy.
+ * - If a store registers with an earlier mark than it has returned before, the store does.
+ *
  * A store also says which timestamps it has got and committed, and the oracle continues above them.
  */
 import * as idMap from "../../base/id-map.ts";
@@ -24,6 +27,14 @@ const RECORD_EVERY_MS = 5000;
 /** A cluster's oracle follows a commit that it may not have issued no further than this. */
 const MAX_UNCONFIRMED_MS = 24 * 3_600_000;
 
+/**
+ * A rebuild accepts ids up to 2^52 and times up to 2^45 ms (`admin/recovery.ts`). A store may
+ * report a little more, because the cluster has run since. Anything beyond is no evidence but
+ * damage.
+ */
+const MAX_ID = 2 ** 52 + ID_MARGIN;
+const MAX_TIME_MS = 2 ** 45 + 2 ** 40;
+
 export const markOf = ({ catalog, leadership }: CallContext): CatalogMark => ({
   leaderSinceMs: leadership.origin.sinceMs,
   windowEnd: catalog.windowEnd,
@@ -37,11 +48,15 @@ export const isValidEvidence = ({
   issuedMs,
   commitsEndMs,
 }: StoreEvidence): boolean =>
-  maxId <= 2 ** 52 + ID_MARGIN &&
-  Math.max(mark?.windowEnd ?? 0, directoryMark, issuedMs, commitsEndMs) < 2 ** 45 + 2 ** 40 &&
-  txnSafePoint < 2n ** 63n + 2n ** 58n;
+  maxId <= MAX_ID &&
+  Math.max(mark?.windowEnd ?? 0, directoryMark, issuedMs, commitsEndMs) < MAX_TIME_MS &&
+  txnSafePoint < composeTimestamp(MAX_TIME_MS, 0);
 
-/** If the store knows of a history that the catalog lacks: the bounds that cover that history. */
+/**
+ * If the store knows of a history that the catalog lacks: the bounds that cover that history. Any
+ * of four things shows it: another leader's mark beyond the window that this one began with, an id
+ * that the catalog has not issued, a timestamp beyond the oracle, or a commit beyond it.
+ */
 export function floorFor(
   context: CallContext,
   store: number,
@@ -71,6 +86,8 @@ export function floorFor(
   // An embedded database's transactions have ended with it, and its only store has all commits.
   const marginMs = config.isEmbedded === true ? 1 : TIMESTAMP_MARGIN_MS;
   const usedMs = Math.max(issuedMs, commitsEndMs);
+  // The lost history has ended by this leader's start, unless its clock is behind that history.
+  // It also reaches at least as far as the timestamps that the store has seen in use.
   const lostUntilMs = Math.max(
     isClockBehind ? windowEnd + marginMs : origin.sinceMs,
     usedMs > oracleMs + MAX_LEAD_MS ? usedMs + marginMs : commitsEndMs,
