@@ -11,6 +11,7 @@ export const applications: Scenario = {
   name: "applications",
   summary:
     "expiry, hot keys and deleteRange on shared keys, with GC, watches, backups and flashback",
+  weight: 19,
   cluster: { stores: [1, 3, 3], members: [1], replicas: [3] },
   workload: {
     ...BASE,
@@ -26,6 +27,7 @@ export const sharedKeys: Scenario = {
   ...applications,
   name: "shared-keys",
   summary: "transactions, shared locks, expiry, imports and flashback write the same keys",
+  weight: 1,
   workload: {
     ...applications.workload,
     thinkMs: 200,

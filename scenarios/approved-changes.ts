@@ -5,6 +5,7 @@ import { WORKLOAD } from "./common.ts";
 export const approvedChanges: Scenario = {
   name: "approved-changes",
   summary: "an operator stops and removes what the check approves, and writes must go on",
+  weight: 2,
   cluster: { stores: [3, 3, 4, 5], members: [3, 3, 5], replicas: [3, 3, 3, 1, 5] },
   workload: { ...WORKLOAD, registers: 2, thinkMs: 100, splits: 3 },
   faults: [],

@@ -6,6 +6,7 @@ export const backups: Scenario = {
   ...mergesTransactions,
   name: "backups",
   summary: "backups and restores are interrupted and resumed under load, GC, splits and merges",
+  weight: 2,
   workload: {
     ...NO_WORKLOAD,
     bank: 2,
@@ -26,6 +27,7 @@ export const logBackups: Scenario = {
   name: "log-backups",
   summary:
     "logs of backups are interrupted, resumed and restored, also across imports and deletions",
+  weight: 16,
   workload: { ...backups.workload, bank: 1, backups: 0, logBackups: 3, thinkMs: 250 },
   safetyMs: 12_000,
 };
@@ -34,6 +36,7 @@ export const restoreInPlace: Scenario = {
   ...backups,
   name: "restore-in-place",
   summary: "backups are restored over changed keys, with interruptions",
+  weight: 2,
   workload: { ...backups.workload, bank: 1, deleters: 0, backups: 0, replacers: 2, thinkMs: 400 },
   safetyMs: 6000,
 };
@@ -42,5 +45,6 @@ export const br: Scenario = {
   ...backups,
   name: "br",
   summary: "BR backs up to SST files and restores them under load, GC, splits and merges",
+  weight: 7,
   workload: { ...backups.workload, backups: 0, brUsers: 2, deleters: 2 },
 };

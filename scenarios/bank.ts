@@ -12,6 +12,7 @@ export const bank: Scenario = {
   name: "bank",
   summary:
     "transactions move money between regions while locks expire, leaders move and stores crash",
+  weight: 5,
   cluster: ANY_CLUSTER,
   workload: {
     ...WORKLOAD,

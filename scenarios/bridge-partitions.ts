@@ -5,6 +5,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const bridgePartitions: Scenario = {
   name: "bridge-partitions",
   summary: "nodes see only some of the others: bridges, rings, chains and stars",
+  weight: 1,
   cluster: { stores: [3, 5, 5], members: [3], replicas: [3, 5] },
   workload: WORKLOAD,
   faults: [

@@ -9,6 +9,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const briefStays: Scenario = {
   name: "brief-stays",
   summary: "replicas are removed before they have any data, and messages to them come late",
+  weight: 2,
   cluster: { stores: [4], members: [1], replicas: [3] },
   workload: { ...WORKLOAD, registers: 2, inserts: 0, timestamps: 0, thinkMs: 150, splits: 5 },
   faults: [

@@ -5,6 +5,7 @@ import { WORKLOAD } from "./common.ts";
 export const calm: Scenario = {
   name: "calm",
   summary: "nothing goes wrong",
+  weight: 2,
   cluster: { stores: [3], members: [3], replicas: [3] },
   workload: { ...WORKLOAD, thinkMs: 10 },
   faults: [],

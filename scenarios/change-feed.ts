@@ -9,6 +9,7 @@ export const changeFeed: Scenario = {
   ...merges,
   name: "change-feed",
   summary: "watches follow transactions while regions split, merge and change their leaders",
+  weight: 27,
   workload: { ...mergesTransactions.workload, recorded: 2, watchers: 3, thinkMs: 80, splits: 6 },
   faults: [
     ...merges.faults,
@@ -28,6 +29,7 @@ export const feedRestarts: Scenario = {
   ...changeFeed,
   name: "feed-restarts",
   summary: "watches register with restarted leaders that have not applied their logs yet",
+  weight: 2,
   cluster: { stores: [1], members: [1], replicas: [1] },
   workload: { ...changeFeed.workload, recorded: 1, thinkMs: 2000, splits: 6 },
   faults: [
@@ -57,6 +59,7 @@ export const watchDelay: Scenario = {
   ...calm,
   name: "watch-delay",
   summary: "a watch of regions on several stores gets each event at once",
+  weight: 2,
   cluster: { stores: [3], members: [1], replicas: [1, 3] },
   workload: { recorded: 1, thinkMs: 250, timedWatchers: 1 },
   knobs: { mergeIntervalMs: 3_600_000, resolveMs: 1000 },

@@ -5,6 +5,7 @@ import { WORKLOAD } from "./common.ts";
 export const churn: Scenario = {
   name: "churn",
   summary: "raw data is deleted or expires; disk space and the Raft log must shrink",
+  weight: 10,
   cluster: { stores: [3, 3, 4], members: [1], replicas: [3] },
   workload: { ...WORKLOAD, registers: 2, timestamps: 0, thinkMs: 100, churn: "raw" },
   faults: [
@@ -39,6 +40,7 @@ export const churnTransactions: Scenario = {
   ...churn,
   name: "churn-transactions",
   summary: "transactions delete their data; GC must give the disk space back",
+  weight: 2,
   deviations: {},
   workload: {
     ...churn.workload,

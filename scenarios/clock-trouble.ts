@@ -7,6 +7,7 @@ import { ANY_CLUSTER, CHANCE, WORKLOAD } from "./common.ts";
 export const clockTrouble: Scenario = {
   name: "clock-trouble",
   summary: "clocks drift, step and freeze independently; processes pause",
+  weight: 2,
   cluster: ANY_CLUSTER,
   workload: { ...WORKLOAD, timestamps: 3, replicaReads: 100_000 },
   faults: [

@@ -8,6 +8,7 @@ const CLIENTS = { users: 3, operators: 2 };
 export const collections: Scenario = {
   name: "collections",
   summary: "releases of a collection write side by side, while indexes are built and dropped",
+  weight: 25,
   cluster: { stores: [1, 1, 1, 3], members: [1], replicas: [3] },
   workload: { ...NO_WORKLOAD, collections: CLIENTS, thinkMs: 75 },
   faults: [

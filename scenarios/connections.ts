@@ -4,6 +4,7 @@ import { CHANCE, SERVER_CRASHES } from "./common.ts";
 export const connections: Scenario = {
   name: "connections",
   summary: "names lead to the wrong server for a while, and connects fail before a byte is sent",
+  weight: 11,
   cluster: { stores: [3], members: [3], replicas: [3] },
   workload: {
     rawCallers: 1,

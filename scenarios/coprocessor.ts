@@ -8,6 +8,7 @@ export const coprocessor: Scenario = {
   name: "coprocessor",
   summary:
     "pushed-down queries equal scans at their timestamps while rows change and regions split",
+  weight: 27,
   cluster: { stores: [3], members: [1], replicas: [3] },
   workload: {
     ...NO_WORKLOAD,

@@ -10,6 +10,7 @@ import { MAX_STORES } from "../sim/runs/supported-options.ts";
 const costScenario = (name: string, gigabytes: number): Scenario => ({
   ...partScenario(
     name,
+    1,
     `loads, reads, GC, a move and backups of a scaled ${gigabytes} GB, each within its budget; not part of "all"`,
     (world) => costPart(world, gigabytes),
   ),

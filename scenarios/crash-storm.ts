@@ -5,6 +5,7 @@ import { ANY_CLUSTER, CHANCE, WORKLOAD } from "./common.ts";
 export const crashStorm: Scenario = {
   name: "crash-storm",
   summary: "servers crash, lose power, pause and restart",
+  weight: 1,
   cluster: ANY_CLUSTER,
   workload: WORKLOAD,
   faults: [

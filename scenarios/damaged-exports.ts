@@ -9,6 +9,7 @@ export const damagedExports: Scenario = {
   ...bank,
   name: "damaged-exports",
   summary: "a bank runs on one store, which is then exported with a bad byte in each table in turn",
+  weight: 13,
   cluster: { stores: [1], members: [1], replicas: [1] },
   faults: [],
   knobs: { memtableBytes: 2048 },

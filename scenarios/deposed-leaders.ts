@@ -5,6 +5,7 @@ import { WORKLOAD } from "./common.ts";
 export const deposedLeaders: Scenario = {
   name: "deposed-leaders",
   summary: "faults hit candidates and new leaders; leaders are isolated from their followers",
+  weight: 2,
   cluster: { stores: [3, 3, 3, 5], members: [1, 3], replicas: [3, 5] },
   workload: WORKLOAD,
   faults: [

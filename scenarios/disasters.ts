@@ -21,6 +21,7 @@ const FAULTS: readonly Fault[] = [
 export const unsafeRecovery: Scenario = {
   name: "unsafe-recovery",
   summary: "most stores fail while regions split, merge and move; only reported ranges lose writes",
+  weight: 4,
   cluster: { stores: [3, 4, 5, 5], members: [1, 1, 3], replicas: [3, 3, 3, 5] },
   workload: { ...NO_WORKLOAD, inserts: 5, thinkMs: 120 },
   disaster: "stores",
@@ -60,6 +61,7 @@ export const lostPlacement: Scenario = {
   supports: {},
   summary:
     "the placement driver loses all its disks under a bank load, and is rebuilt from the stores",
+  weight: 9,
   cluster: { stores: [3, 3, 4], members: [1, 3], replicas: [3] },
   workload: {
     ...NO_WORKLOAD,
@@ -79,6 +81,7 @@ export const oldCopies: Scenario = {
   ...lostPlacement,
   name: "old-copies",
   summary: "the placement driver, then a store, is restored from an older copy while regions split",
+  weight: 2,
   cluster: { stores: [4], members: [1, 3], replicas: [3] },
   workload: { ...NO_WORKLOAD, bank: 2, timestamps: 1, thinkMs: 200, splits: 24 },
   disaster: "old-copies",
@@ -90,6 +93,7 @@ export const lostTimestamps: Scenario = {
   ...oldCopies,
   name: "lost-timestamps",
   summary: "timestamps jump ahead, and the placement driver is then restored from an earlier copy",
+  weight: 21,
   cluster: { stores: [1, 3], members: [1, 1, 3], replicas: [1, 3] },
   workload: { ...NO_WORKLOAD, bank: 2, timestamps: 1, thinkMs: 120, splits: 4 },
   disaster: "lost-timestamps",

@@ -9,6 +9,7 @@ import { CHANCE, LATE_HEARTBEAT_RESPONSES, WORKLOAD } from "./common.ts";
 export const dividedOracle: Scenario = {
   name: "divided-oracle",
   summary: "two PD members act as leader at once, and both get timestamp requests",
+  weight: 2,
   cluster: { stores: [1], members: [3, 3, 5], replicas: [1] },
   workload: { ...WORKLOAD, registers: 0, inserts: 1, timestamps: 8, thinkMs: 15, splits: 0 },
   faults: [

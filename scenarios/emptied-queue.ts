@@ -5,6 +5,7 @@ import { WORKLOAD } from "./common.ts";
 export const emptiedQueue: Scenario = {
   name: "emptied-queue",
   summary: "scans cross thousands of tombstones; no step may exceed its work budget",
+  weight: 2,
   cluster: { stores: [3], members: [1], replicas: [3] },
   workload: { ...WORKLOAD, registers: 2, timestamps: 0, thinkMs: 50, queue: true },
   faults: [

@@ -7,6 +7,7 @@ export const encryption: Scenario = {
   ...bank,
   name: "encryption",
   summary: "servers encrypt their disks and change keys while they lose power and run out of space",
+  weight: 2,
   encrypted: true,
   workload: { ...NO_WORKLOAD, bank: 3, thinkMs: 100, splits: 2 },
   faults: [

@@ -5,6 +5,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const etcdWatches: Scenario = {
   name: "etcd-watches",
   summary: "etcd writes, compactions, leases and slow watches while PD leadership changes",
+  weight: 8,
   cluster: { stores: [1], members: [3, 3, 5], replicas: [1] },
   workload: { ...WORKLOAD, registers: 0, thinkMs: 500, splits: 0, etcd: true },
   faults: [

@@ -7,6 +7,7 @@ export const failover: Scenario = {
   name: "failover",
   summary:
     "the leader's store loses power; another store is elected and no acknowledged write is lost",
+  weight: 1,
   cluster: { stores: [3], members: [1], replicas: [3] },
   workload: { ...NO_WORKLOAD, registers: 2, mix: WORKLOAD.mix, inserts: 1, thinkMs: 100 },
   faults: [],

@@ -5,6 +5,7 @@ import { ANY_CLUSTER, SERVER_CRASHES, SERVER_PARTITIONS, WORKLOAD } from "./comm
 export const flashbacks: Scenario = {
   name: "flashbacks",
   summary: "ranges are flashed back, in regions where money moves, while leaders move and crash",
+  weight: 1,
   cluster: ANY_CLUSTER,
   workload: {
     ...WORKLOAD,

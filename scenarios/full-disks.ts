@@ -8,6 +8,7 @@ import { CHANCE, STORE_PARTITIONS, WORKLOAD } from "./common.ts";
 export const fullDisks: Scenario = {
   name: "full-disks",
   summary: "disks fill up, refuse writes at any call, and have room again",
+  weight: 1,
   cluster: { stores: [3, 3, 4], members: [1, 3], replicas: [3] },
   workload: { ...WORKLOAD, thinkMs: 10, inserts: 2 },
   faults: [

@@ -7,6 +7,7 @@ const timing = { chance: 500_000, every: [1000, 6000], lasts: [200, 6000] } as c
 export const hibernation: Scenario = {
   name: "hibernation",
   summary: "idle regions hibernate, and must fail over, move and serve stale reads",
+  weight: 1,
   cluster: ANY_CLUSTER,
   workload: {
     ...WORKLOAD,

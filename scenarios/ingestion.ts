@@ -6,6 +6,7 @@ export const ingestion: Scenario = {
   ...merges,
   name: "ingestion",
   summary: "indexes are ingested while regions split, merge and move, and stores and disks fail",
+  weight: 1,
   workload: { ...NO_WORKLOAD, bank: 1, importers: 3, thinkMs: 150, splits: 4 },
   faults: [
     ...merges.faults,
@@ -20,6 +21,7 @@ export const tableIngestion: Scenario = {
   ...ingestion,
   name: "table-ingestion",
   summary: "uploads and restores are ingested as tables under the faults of `ingestion`",
+  weight: 2,
   workload: { ...ingestion.workload, importers: 2, backups: 1 },
   extreme: [...ingestion.extreme, "ingestBytes"],
 };

@@ -8,6 +8,7 @@ import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
 export const isolationClocks: Scenario = {
   name: "isolation-clocks",
   summary: "recorded transactions while clocks drift, step and freeze and the oracle moves",
+  weight: 1,
   cluster: ANY_CLUSTER,
   workload: {
     ...WORKLOAD,

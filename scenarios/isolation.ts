@@ -6,6 +6,7 @@ export const isolation: Scenario = {
   name: "isolation",
   summary:
     "recorded transactions of fourteen workloads, checked for isolation while locks expire and leaders move",
+  weight: 4,
   cluster: ANY_CLUSTER,
   workload: {
     ...WORKLOAD,
@@ -53,6 +54,7 @@ export const directCalls: Scenario = {
   ...isolation,
   name: "direct-calls",
   summary: "recorded transactions with the direct timestamps and gets of an embedded database",
+  weight: 17,
   cluster: { stores: [1], members: [1], replicas: [1] },
   workload: { ...isolation.workload, directCalls: true, thinkMs: 20, splits: 2 },
   faults: [

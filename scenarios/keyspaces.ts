@@ -6,6 +6,7 @@ export const keyspaces: Scenario = {
   ...merges,
   name: "keyspaces",
   summary: "keyspaces in regions that split, merge and move are collected separately",
+  weight: 2,
   workload: { ...NO_WORKLOAD, keyspaces: true, thinkMs: 150 },
   network: "calm",
   safetyMs: 12_000,

@@ -8,6 +8,7 @@ import { WORKLOAD } from "./common.ts";
 export const laggingFollowers: Scenario = {
   name: "lagging-followers",
   summary: "followers fall behind truncated logs and catch up by snapshots",
+  weight: 2,
   cluster: { stores: [3, 3, 4], members: [1, 3], replicas: [3] },
   workload: { ...WORKLOAD, thinkMs: 15 },
   faults: [

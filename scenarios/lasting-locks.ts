@@ -8,6 +8,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const lastingLocks: Scenario = {
   name: "lasting-locks",
   summary: "locks outlast their transactions, and block successive snapshot reads",
+  weight: 2,
   cluster: { stores: [3], members: [1], replicas: [3] },
   workload: {
     ...WORKLOAD,

@@ -8,6 +8,7 @@ import { LATE_HEARTBEAT_RESPONSES, WORKLOAD } from "./common.ts";
 export const lateAnswers: Scenario = {
   name: "late-answers",
   summary: "delayed replies reach a partitioned leader",
+  weight: 1,
   cluster: { stores: [3], members: [1], replicas: [3] },
   workload: {
     ...WORKLOAD,

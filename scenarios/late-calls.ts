@@ -8,6 +8,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const lateCalls: Scenario = {
   name: "late-calls",
   summary: "transactional RPCs arrive late, twice or to the next leader",
+  weight: 3,
   cluster: { stores: [3], members: [1], replicas: [3] },
   workload: {
     ...WORKLOAD,

@@ -9,6 +9,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const lateCollections: Scenario = {
   name: "late-collections",
   summary: "GC removes old versions before delayed requests arrive",
+  weight: 2,
   cluster: { stores: [3, 5], members: [1], replicas: [3] },
   workload: {
     ...WORKLOAD,

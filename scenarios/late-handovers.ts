@@ -8,6 +8,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const lateHandovers: Scenario = {
   name: "late-handovers",
   summary: "the target of a leader transfer campaigns after the transfer was aborted",
+  weight: 5,
   cluster: { stores: [3], members: [1], replicas: [3] },
   workload: { ...WORKLOAD, registers: 4, timestamps: 0, thinkMs: 80, splits: 6 },
   faults: [

@@ -8,6 +8,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const lateRemovals: Scenario = {
   name: "late-removals",
   summary: "a leader transfer reaches a peer that is no longer a voter",
+  weight: 4,
   cluster: { stores: [4, 5], members: [1], replicas: [3] },
   workload: { ...WORKLOAD, registers: 2, inserts: 0, timestamps: 0, thinkMs: 150, splits: 5 },
   faults: [

@@ -11,6 +11,7 @@ const always = { chance: CHANCE, steady: true } as const;
 export const leaseSupport: Scenario = {
   name: "lease-support",
   summary: "hibernating followers wake, restart and vote while clients read under the lease",
+  weight: 1,
   cluster: { stores: [3], members: [1], replicas: [3] },
   workload: {
     ...WORKLOAD,

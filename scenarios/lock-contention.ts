@@ -7,6 +7,7 @@ export const lockContention: Scenario = {
   name: "lock-contention",
   summary:
     "pessimistic transactions wait and deadlock while leaders move and regions split and merge",
+  weight: 2,
   cluster: { stores: [3, 4], members: [1], replicas: [3] },
   workload: { ...NO_WORKLOAD, bank: 4, sharedLockers: 5, lockResolvers: 1, thinkMs: 30, splits: 6 },
   faults: [
@@ -35,6 +36,7 @@ export const lockContention: Scenario = {
 export const mixedModes: Scenario = {
   name: "mixed-modes",
   summary: "without faults, transactions of all modes contend, and clients die with locks",
+  weight: 20,
   cluster: { stores: [1, 3], members: [1], replicas: [3] },
   workload: { ...NO_WORKLOAD, contenders: 6, deadClients: 2, thinkMs: 20 },
   faults: [],
@@ -49,6 +51,7 @@ export const crashedWorkers: Scenario = {
   ...mixedModes,
   name: "crashed-workers",
   summary: "calls with default options wait for dead clients' locks, and claim from one queue",
+  weight: 11,
   workload: { ...NO_WORKLOAD, crashedWorkers: 3, thinkMs: 20 },
   safetyMs: 2000,
   livenessMs: 120_000,

@@ -8,6 +8,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const lostDisks: Scenario = {
   name: "lost-disks",
   summary: "stores lose their disks and come back empty, a minority of each region's at once",
+  weight: 1,
   cluster: { stores: [3, 4, 4, 5], members: [1, 3], replicas: [3] },
   workload: { ...WORKLOAD, splits: 3 },
   faults: [

@@ -9,6 +9,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const lostMembers: Scenario = {
   name: "lost-members",
   summary: "placement members lose their disks, start empty and are replaced, a minority at once",
+  weight: 2,
   cluster: { stores: [1], members: [3, 3, 5], replicas: [1] },
   workload: { ...WORKLOAD, registers: 0, inserts: 1, timestamps: 4, splits: 0 },
   faults: [

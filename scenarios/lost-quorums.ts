@@ -8,6 +8,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const lostQuorums: Scenario = {
   name: "lost-quorums",
   summary: "disk loss and corruption may destroy a quorum; unrecoverable regions are reported",
+  weight: 1,
   cluster: { stores: [3, 4, 5, 6], members: [1, 3], replicas: [1, 3, 3] },
   workload: { ...WORKLOAD, splits: 6 },
   faults: [

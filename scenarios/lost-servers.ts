@@ -46,6 +46,7 @@ const removals = (isolationLevel: "host" | "zone"): Variant => ({
 export const lostServers: Scenario = {
   name: "lost-servers",
   summary: "stores and PD members are lost for good amid splits, merges, moves and ingestions",
+  weight: 9,
   cluster: { stores: [3, 4], members: [1], replicas: [3] },
   workload: { ...WORKLOAD, registers: 2, timestamps: 0, thinkMs: 50, splits: 1 },
   faults: [

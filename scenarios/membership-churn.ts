@@ -7,6 +7,7 @@ import { WORKLOAD } from "./common.ts";
 export const membershipChurn: Scenario = {
   name: "membership-churn",
   summary: "replicas are added and removed all the time while stores fail and are drained",
+  weight: 2,
   cluster: { stores: [4, 5, 5], members: [1, 3], replicas: [1, 3] },
   workload: { ...WORKLOAD, splits: 3, replicaCounts: [1, 2, 3, 3, 4, 5] },
   faults: [

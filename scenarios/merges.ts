@@ -56,6 +56,7 @@ const FAULTS: readonly Fault[] = [
 export const merges: Scenario = {
   name: "merges",
   summary: "regions are split and merged under raw load, and stores fail in each phase of a merge",
+  weight: 2,
   cluster: ANY_CLUSTER,
   workload: { ...WORKLOAD, registers: 4, thinkMs: 50, splits: 20 },
   faults: FAULTS,
@@ -70,6 +71,7 @@ export const mergesTransactions: Scenario = {
   ...merges,
   name: "merges-transactions",
   summary: "the same under recorded transactions, checked for isolation",
+  weight: 1,
   workload: { ...isolation.workload, recorded: 4, splits: 20 },
   faults: [
     ...FAULTS,
@@ -82,6 +84,7 @@ export const overlaps: Scenario = {
   ...mergesTransactions,
   name: "overlaps",
   summary: "a merge, a snapshot and the resolution of locks are open at once, and end in any order",
+  weight: 1,
   cluster: { stores: [4, 5], members: [1], replicas: [3] },
   workload: { ...mergesTransactions.workload, recorded: 3, splits: 40 },
   faults: [
@@ -98,6 +101,7 @@ export const missedMerges: Scenario = {
   ...merges,
   name: "missed-merges",
   summary: "stores are cut off between the seal and the commit of a merge; regions have learners",
+  weight: 8,
   cluster: { stores: [4], members: [1], replicas: [3] },
   workload: { ...merges.workload, inserts: 0, timestamps: 0, thinkMs: 80 },
   hasLearners: true,

@@ -5,6 +5,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const movingOracle: Scenario = {
   name: "moving-oracle",
   summary: "PD leadership moves back and forth under timestamp requests",
+  weight: 3,
   cluster: { stores: [1], members: [3, 3, 5], replicas: [1] },
   workload: { ...WORKLOAD, registers: 0, inserts: 1, timestamps: 6, thinkMs: 15, splits: 0 },
   faults: [

@@ -5,6 +5,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const oneSlowDisk: Scenario = {
   name: "one-slow-disk",
   summary: "one store's disk is ten times slower than the others'",
+  weight: 1,
   cluster: { stores: [3, 3, 5], members: [3], replicas: [3] },
   workload: { ...WORKLOAD, thinkMs: 10, inserts: 2 },
   faults: [

@@ -5,6 +5,7 @@ import { ANY_CLUSTER, CHANCE, WORKLOAD } from "./common.ts";
 export const oneWayPartitions: Scenario = {
   name: "one-way-partitions",
   summary: "links break in one direction only",
+  weight: 3,
   cluster: ANY_CLUSTER,
   workload: WORKLOAD,
   faults: [

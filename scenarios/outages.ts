@@ -84,6 +84,7 @@ export const OUTAGES: readonly Variant[] = [
 export const outages: Scenario = {
   name: "outages",
   summary: "one server fails for 24 s, and calls must succeed within the documented bound",
+  weight: 17,
   ...outageOf("leader", 1),
   variants: OUTAGES,
   // The bounds hold only while a quorum of stores is left.

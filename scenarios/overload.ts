@@ -17,6 +17,7 @@ const compared = (scenario: Scenario): Scenario => ({
 export const overload: Scenario = {
   name: "overload",
   summary: "calls arrive faster than the stores can serve them",
+  weight: 27,
   cluster: { stores: [3], members: [1], replicas: [3] },
   workload: { ...NO_WORKLOAD, bank: 1, spikes: "measured", thinkMs: 500 },
   faults: [],
@@ -57,5 +58,6 @@ export const arrivalOrder: Scenario = {
   ...compared(overload),
   name: "arrival-order",
   summary: "loads that a store serves in order of arrival must succeed with admission too",
+  weight: 31,
   variants: undefined,
 };

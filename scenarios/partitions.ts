@@ -5,6 +5,7 @@ import { ANY_CLUSTER, CHANCE, WORKLOAD } from "./common.ts";
 export const partitions: Scenario = {
   name: "partitions",
   summary: "network partitions, with lost, duplicated, delayed and reordered messages",
+  weight: 2,
   cluster: ANY_CLUSTER,
   workload: WORKLOAD,
   faults: [

@@ -18,8 +18,14 @@ import type { Scenario } from "../sim/runs/scenario.ts";
 import { MAX_STORES } from "../sim/runs/supported-options.ts";
 import { SCHEDULER_EVENTS } from "./scheduler.ts";
 
-export const partScenario = (name: string, summary: string, part: Part): Scenario => ({
+export const partScenario = (
+  name: string,
+  weight: number,
+  summary: string,
+  part: Part,
+): Scenario => ({
   name,
+  weight,
   summary,
   part,
   cluster: { stores: [0], members: [0], replicas: [0] },
@@ -35,6 +41,7 @@ export const partScenario = (name: string, summary: string, part: Part): Scenari
 const raftGroupsScenario: Scenario = {
   ...partScenario(
     "raft-groups",
+    63,
     "Raft groups, leases and resolved ts, without PD or clients",
     raftGroups,
   ),
@@ -47,6 +54,7 @@ const raftGroupsScenario: Scenario = {
 const transactionStoriesScenario: Scenario = {
   ...partScenario(
     "transaction-stories",
+    6,
     "short contention of stalling clients, with reads and faults between any two steps of a store",
     transactionStories,
   ),
@@ -60,12 +68,14 @@ export const PART_SCENARIOS: readonly Scenario[] = [
   raftGroupsScenario,
   partScenario(
     "service",
+    10,
     "the request path alone, with full batches, changing grants, cancellation and exhausted limits",
     servicePart,
   ),
   {
     ...partScenario(
       "mvcc-storage",
+      70,
       "MVCC and raw keys on the storage engine, with GC, snapshots, encryption and power loss",
       storageLife,
     ),
@@ -74,6 +84,7 @@ export const PART_SCENARIOS: readonly Scenario[] = [
   {
     ...partScenario(
       "scheduler",
+      51,
       "PD's checkers, schedulers and operators, with hundreds of regions on models of stores",
       (world) => schedulerPart(world, SCHEDULER_EVENTS),
     ),
@@ -81,6 +92,7 @@ export const PART_SCENARIOS: readonly Scenario[] = [
   },
   partScenario(
     "gc-rounds",
+    11,
     "parallel and continued rounds of GC, with hundreds of regions on models of stores",
     gcRounds,
   ),
@@ -88,6 +100,7 @@ export const PART_SCENARIOS: readonly Scenario[] = [
   {
     ...partScenario(
       "sql-functions",
+      6,
       "the coprocessor's scalar functions, against definitions and examples of MySQL's rules",
       (world) => functionsPart(world, EXAMPLES),
     ),
@@ -96,6 +109,7 @@ export const PART_SCENARIOS: readonly Scenario[] = [
   {
     ...partScenario(
       "client-errors",
+      9,
       "operations of the client and the backup tool, with errors at any of their calls",
       clientErrors,
     ),
@@ -105,6 +119,7 @@ export const PART_SCENARIOS: readonly Scenario[] = [
   {
     ...partScenario(
       "rare-states",
+      131,
       "short runs of stores from pending merges, snapshots and other rare states, in any order",
       rareStates,
     ),
@@ -125,6 +140,7 @@ export const PART_SCENARIOS: readonly Scenario[] = [
   {
     ...partScenario(
       "admission",
+      19,
       "bursts, stalls and spikes before a model of a store's thread",
       admissionPart,
     ),
@@ -132,12 +148,14 @@ export const PART_SCENARIOS: readonly Scenario[] = [
   },
   partScenario(
     "raw-writes",
+    11,
     "bursts of raw writes that a model of a region refuses, delays, loses or does not get",
     rawWriteBursts,
   ),
   {
     ...partScenario(
       "store-load",
+      17,
       "a store's reports and splits under loads of several shapes",
       loadTrials,
     ),
@@ -148,6 +166,7 @@ export const PART_SCENARIOS: readonly Scenario[] = [
   {
     ...partScenario(
       "rare-sequences",
+      16,
       "lost answers, large deletions and backup chains, in sequences that chance hardly makes",
       rareSequences,
     ),

@@ -6,6 +6,7 @@ export const plugins: Scenario = {
   ...merges,
   name: "plugins",
   summary: "a coprocessor plugin reads and writes counters while regions split, merge and move",
+  weight: 2,
   workload: { ...NO_WORKLOAD, pluginUsers: 3, thinkMs: 100 },
   network: "calm",
   safetyMs: 7000,

@@ -5,6 +5,7 @@ import { ANY_CLUSTER, CHANCE, WORKLOAD } from "./common.ts";
 export const powerLoss: Scenario = {
   name: "power-loss",
   summary: "the whole cluster loses power at once, again and again",
+  weight: 2,
   cluster: ANY_CLUSTER,
   workload: { ...WORKLOAD, thinkMs: 15, inserts: 2 },
   faults: [

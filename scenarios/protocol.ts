@@ -54,6 +54,7 @@ const protocolTransactions: Scenario = {
   name: "protocol-transactions",
   summary:
     "every transactional RPC and option on one store, with late duplicates, compared with a model",
+  weight: 10,
   cluster: { stores: [1], members: [1], replicas: [1] },
   workload: { ...NO_WORKLOAD, protocol: "transactions", thinkMs: 10, splits: 6 },
   faults: [],
@@ -69,6 +70,7 @@ const protocolFaults: Scenario = {
   ...protocolTransactions,
   name: "protocol-faults",
   summary: "the same under crashes, partitions, splits, merges and leader changes",
+  weight: 1,
   cluster: { stores: [3, 3, 4], members: [1], replicas: [3] },
   workload: { ...NO_WORKLOAD, protocol: "contention", thinkMs: 10, splits: 6 },
   faults: FAULTS,
@@ -81,6 +83,7 @@ const protocolScheduler: Scenario = {
   name: "protocol-scheduler",
   summary:
     "the order and timing of lock waits, deadlocks, lock handovers, safe timestamps and rejections",
+  weight: 7,
   cluster: { stores: [3], members: [1], replicas: [3, 3, 1] },
   workload: { ...NO_WORKLOAD, protocol: "scheduler", thinkMs: 10, splits: 5 },
   safetyMs: 15_000,
@@ -108,6 +111,7 @@ const protocolFeatures: Scenario = {
   ...protocolFaults,
   name: "protocol-features",
   summary: "every transactional RPC under watches, backups and log backups, also in a keyspace",
+  weight: 5,
   workload: { ...protocolFaults.workload, protocol: "features" },
   variants: [
     { name: "", weight: 1, change: (scenario) => scenario },
@@ -122,6 +126,7 @@ const protocolRaw: Scenario = {
   ...protocolFaults,
   name: "protocol-raw",
   summary: "every raw RPC and the raw client, with TTLs and range deletes, under faults",
+  weight: 1,
   workload: { ...NO_WORKLOAD, protocol: "raw", thinkMs: 10, splits: 8 },
   knobs: { spaceCheckMs: 0 },
   deviations: {
@@ -134,6 +139,7 @@ const protocolPlacement: Scenario = {
   ...protocolFaults,
   name: "protocol-placement",
   summary: "GC barriers, etcd transactions, region lookups and resource groups while PD fails over",
+  weight: 6,
   cluster: { stores: [1, 2], members: [3], replicas: [1] },
   workload: { ...NO_WORKLOAD, protocol: "placement", thinkMs: 10 },
   faults: FAULTS.filter(({ type }) => type !== "merge_region" && type !== "rearrange_region"),

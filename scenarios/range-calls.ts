@@ -5,6 +5,7 @@ import { CHANCE, SERVER_CRASHES } from "./common.ts";
 export const rangeCalls: Scenario = {
   name: "range-calls",
   summary: "stores count and delete ranges that others write, lock and split",
+  weight: 11,
   cluster: { stores: [1, 3], members: [1], replicas: [3] },
   workload: {
     ...NO_WORKLOAD,

@@ -8,6 +8,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const rearrangements: Scenario = {
   name: "rearrangements",
   summary: "faults hit membership changes that use joint consensus",
+  weight: 2,
   cluster: { stores: [3, 4, 4, 5], members: [1, 3], replicas: [2, 3, 3] },
   workload: { ...WORKLOAD, registers: 3, splits: 1, replicaCounts: [2, 3, 3] },
   faults: [

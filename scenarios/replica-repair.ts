@@ -5,6 +5,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const replicaRepair: Scenario = {
   name: "replica-repair",
   summary: "corrupt and lagging replicas get delayed snapshots while regions split, merge and move",
+  weight: 1,
   cluster: { stores: [3, 4], members: [1], replicas: [3] },
   workload: { ...WORKLOAD, registers: 3, timestamps: 0, thinkMs: 60, splits: 6 },
   faults: [

@@ -6,6 +6,7 @@ import { CHANCE, SERVER_CRASHES, SERVER_PARTITIONS, WORKLOAD } from "./common.ts
 export const requestPath: Scenario = {
   name: "request-path",
   summary: "calls are queued, batched, forwarded and sent again while servers restart",
+  weight: 2,
   cluster: { stores: [3], members: [3], replicas: [3] },
   workload: { ...WORKLOAD, registers: 4, thinkMs: 50, pluginUsers: 1, etcd: true },
   faults: [
@@ -25,6 +26,7 @@ export const revokedStreams: Scenario = {
   ...requestPath,
   name: "revoked-streams",
   summary: "users batch their calls and watch keys while their grants change",
+  weight: 2,
   cluster: { stores: [3], members: [1], replicas: [3] },
   workload: { ...NO_WORKLOAD, bank: 1, users: true, thinkMs: 200, splits: 2 },
   faults: [SERVER_CRASHES, SERVER_PARTITIONS],
@@ -36,6 +38,7 @@ export const refusedJobs: Scenario = {
   ...revokedStreams,
   name: "refused-jobs",
   summary: "stores refuse requests of their own imports, backups and restores",
+  weight: 2,
   workload: {
     ...NO_WORKLOAD,
     bank: 1,
@@ -52,6 +55,7 @@ export const defectiveClients: Scenario = {
   ...requestPath,
   name: "defective-clients",
   summary: "stores protect clients that have the defects of those for Rust, Python and Java",
+  weight: 11,
   cluster: { stores: [3, 3, 4], members: [1], replicas: [3] },
   workload: { ...NO_WORKLOAD, defectiveClients: 6, thinkMs: 60 },
   network: "calm",

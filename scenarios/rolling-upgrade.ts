@@ -7,6 +7,7 @@ export const rollingUpgrade: Scenario = {
   ...bank,
   name: "rolling-upgrade",
   summary: "nodes are upgraded and rolled back one by one under a bank load",
+  weight: 1,
   workload: { ...bank.workload, oldClients: 1 },
   cluster: { stores: [3, 4], members: [1, 3, 3], replicas: [3] },
   faults: [
@@ -24,6 +25,7 @@ export const mixedLevels: Scenario = {
   ...rollingUpgrade,
   name: "mixed-levels",
   summary: "old and new builds run side by side for long, under a light raw load",
+  weight: 1,
   workload: { ...WORKLOAD, oldClients: 1, thinkMs: 1000 },
   faults: [
     { type: "upgrade", chance: CHANCE, steady: true, every: [1000, 6000], lasts: [50, 600] },

@@ -9,6 +9,7 @@ import { DEVICE_FAULTS } from "../sim/disk/read-fault.ts";
 export const rottingDisks: Scenario = {
   name: "rotting-disks",
   summary: "bit flips, bad sectors and misdirected writes, on a minority of each region's disks",
+  weight: 1,
   cluster: { stores: [3, 3, 4, 5], members: [1, 3], replicas: [3, 3, 5] },
   workload: { ...WORKLOAD, thinkMs: 10, splits: 3 },
   faults: [
@@ -43,6 +44,7 @@ export const badReads: Scenario = {
   name: "bad-reads",
   summary:
     "read errors, wrong reads and absent files that pass, also on all replicas or the only one",
+  weight: 6,
   cluster: { stores: [1, 3, 3], members: [1], replicas: [1, 3] },
   workload: { ...WORKLOAD, registers: 3, timestamps: 0, thinkMs: 60, splits: 2 },
   faults: [
@@ -60,6 +62,7 @@ export const failingDevices: Scenario = {
   ...badReads,
   name: "failing-devices",
   summary: "reads fail after seconds, file sizes cannot be read, and file descriptors run out",
+  weight: 9,
   faults: [
     {
       type: "bad_reads",
@@ -77,6 +80,7 @@ export const latentDamage: Scenario = {
   ...rottingDisks,
   name: "latent-damage",
   summary: "tables that nobody reads rot on two of three stores, which must find and repair them",
+  weight: 19,
   cluster: { stores: [3], members: [1], replicas: [3] },
   workload: { coldWriters: 1, thinkMs: 100, splits: 1 },
   faults: [

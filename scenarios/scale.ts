@@ -41,6 +41,7 @@ export const manyRegions: Scenario = {
   ...LARGE,
   name: "many-regions",
   summary: "recorded transactions on 200 regions under the swarm's faults",
+  weight: 1,
   workload: {
     ...LARGE.workload,
     regions: 200,
@@ -61,6 +62,7 @@ export const oneHour: Scenario = {
   ...LARGE,
   name: "one-hour",
   summary: "a virtual hour of sparse transactions and faults, with GC's default life time",
+  weight: 1,
   workload: {
     ...LARGE.workload,
     recorded: 3,

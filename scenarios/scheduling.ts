@@ -11,6 +11,7 @@ export const balancing: Scenario = {
   name: "balancing",
   summary:
     "schedulers and an administrator move the regions of a bank while stores fail or slow down",
+  weight: 1,
   cluster: { stores: [4, 5, 6], members: [1, 3], replicas: [3] },
   faults: [
     ...bank.faults,
@@ -52,6 +53,7 @@ export const loadSplits: Scenario = {
   ...bank,
   name: "load-splits",
   summary: "writes saturate the store of one region, which is split and spread while servers fail",
+  weight: 35,
   cluster: { stores: [4, 6], members: [1], replicas: [3], hosts: [0, 0, 3] },
   workload: { ...WORKLOAD, inserts: 12, registers: 1, replicaReads: 0, splits: 0, thinkMs: 40 },
   faults: [
@@ -91,6 +93,7 @@ export const dataCentres: Scenario = {
   ...bank,
   name: "data-centres",
   summary: "three data centres with WAN latency and placement rules lose one and keep serving",
+  weight: 1,
   cluster: { stores: [6], members: [3], replicas: [3] },
   workload: { ...bank.workload, collectors: 0, thinkMs: 150, splits: 4 },
   faults: [],
@@ -106,6 +109,7 @@ export const administration: Scenario = {
   ...balancing,
   name: "administration",
   summary: "settings, rules, labels and operators are changed and checked while servers fail",
+  weight: 6,
   cluster: { stores: [6], members: [1, 3], replicas: [3] },
   workload: { ...NO_WORKLOAD, bank: 2, thinkMs: 300 },
   faults: [

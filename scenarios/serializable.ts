@@ -5,6 +5,7 @@ export const serializable: Scenario = {
   ...isolation,
   name: "serializable",
   summary: "concurrent serializable transactions read and scan a few keys, and write others",
+  weight: 7,
   cluster: { stores: [1, 3, 3], members: [1], replicas: [3] },
   // Released schedules name twelve clients.
   workload: {

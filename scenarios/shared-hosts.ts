@@ -6,6 +6,7 @@ export const sharedHosts: Scenario = {
   name: "shared-hosts",
   summary:
     "hosts with several stores fail as a whole or in part, while regions are repaired and balanced",
+  weight: 2,
   cluster: { stores: [6, 6, 7, 8], hosts: [3, 3, 4], members: [1, 3], replicas: [3, 3, 3, 1] },
   workload: { ...WORKLOAD, registers: 3, timestamps: 0, thinkMs: 150, splits: 5 },
   faults: [

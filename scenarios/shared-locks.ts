@@ -6,6 +6,7 @@ export const sharedLocks: Scenario = {
   ...bank,
   name: "shared-locks",
   summary: "foreign key checks hold shared locks on rows that other transactions update",
+  weight: 2,
   workload: {
     ...NO_WORKLOAD,
     bank: 1,

@@ -9,6 +9,7 @@ import { ANY_CLUSTER, CHANCE, WORKLOAD } from "./common.ts";
 export const slowDisks: Scenario = {
   name: "slow-disks",
   summary: "disks are slow or full, and syncs fail after keeping any part of the data",
+  weight: 3,
   cluster: ANY_CLUSTER,
   workload: WORKLOAD,
   faults: [

@@ -64,6 +64,7 @@ const RAW: Variant = {
 export const specification: Scenario = {
   name: "specification",
   summary: "generated calls with every option under any faults, judged by the manual alone",
+  weight: 12,
   cluster: { stores: [1, 3, 3, 3, 4], members: [1, 1, 3], replicas: [3] },
   workload: {
     callers: ["calls", "calls", "calls", "calls", "watches", "splits"],
@@ -97,6 +98,7 @@ export const extremeArguments: Scenario = {
   ...dense,
   name: "extreme-arguments",
   summary: "the same calls on all keys, with the extreme and absent forms of their arguments",
+  weight: 21,
   workload: {
     callers: ["calls", "calls", "calls", "calls", "watches", "splits", "splits"],
     hasExtremes: true,
@@ -139,6 +141,7 @@ export const hotKeys: Scenario = {
   ...BOUNDED,
   name: "hot-keys",
   summary: "the same calls without faults: concurrent updates of one key need at most two runs",
+  weight: 8,
   cluster: { stores: [1, 3], members: [1], replicas: [3] },
   workload: {
     callers: ["calls", "watches"],

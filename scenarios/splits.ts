@@ -5,6 +5,7 @@ import { ANY_CLUSTER, WORKLOAD } from "./common.ts";
 export const splits: Scenario = {
   name: "splits",
   summary: "regions are split under load while leaders move and stores fall behind",
+  weight: 3,
   cluster: ANY_CLUSTER,
   workload: { ...WORKLOAD, splits: 12 },
   faults: [

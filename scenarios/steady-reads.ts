@@ -5,6 +5,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const steadyReads: Scenario = {
   name: "steady-reads",
   summary: "reads never pause while leader transfers fail; timeouts and page limits must hold",
+  weight: 8,
   cluster: { stores: [3], members: [1], replicas: [3] },
   workload: {
     ...WORKLOAD,

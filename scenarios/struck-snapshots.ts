@@ -8,6 +8,7 @@ import { CHANCE, WORKLOAD } from "./common.ts";
 export const struckSnapshots: Scenario = {
   name: "struck-snapshots",
   summary: "stores crash while snapshots are applied",
+  weight: 1,
   cluster: { stores: [3, 4, 4], members: [1], replicas: [2, 3] },
   workload: { ...WORKLOAD, splits: 8, replicaCounts: [1, 2, 2, 3, 3] },
   faults: [

@@ -12,6 +12,7 @@ export const swarmKeyspaces: Scenario = {
   ...swarmTransactions,
   name: "swarm-keyspaces",
   summary: "any faults and features at once on a cluster with API version 2",
+  weight: 8,
   workload: { ...NO_WORKLOAD, keyspaces: true, collectors: 1, lifeTimesMs: [1000], thinkMs: 250 },
   features: [
     "snapshots",

@@ -191,6 +191,7 @@ const withDisasterOf = (
 export const swarm: Scenario = {
   name: "swarm",
   summary: "any faults at once: each seed has a random subset",
+  weight: 27,
   cluster: { ...ANY_CLUSTER, hosts: [0, 3] },
   workload: { ...WORKLOAD, splits: 5, replicaCounts: [3, 3, 4, 5] },
   faults: [
@@ -308,6 +309,7 @@ export const swarmTransactions: Scenario = {
   ...swarm,
   name: "swarm-transactions",
   summary: "any faults and features at once around recorded transactions, checked for isolation",
+  weight: 8,
   features: SWARM_FEATURES.filter((feature) => !feature.includes("keyspace")),
   // The features of this scenario need the whole time to meet each other.
   lengths: undefined,

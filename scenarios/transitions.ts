@@ -93,6 +93,7 @@ const OF_ANY_DATA: readonly Variant[] = [
 export const transitions: Scenario = {
   name: "transitions",
   summary: "short runs that repeat one transition many times under transactions or raw requests",
+  weight: 2,
   cluster: { stores: [3, 4], members: [1], replicas: [3] },
   workload: { ...NO_WORKLOAD, recorded: 2, thinkMs: 60, splits: 1 },
   faults: [{ type: "hold_window", ...often([200, 600], [300, 600]), chance: 700_000 }],

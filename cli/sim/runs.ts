@@ -13,7 +13,7 @@ import type { Simulator } from "./commands.ts";
 import { time, whole } from "../common/numbers.ts";
 import { jobs, seeds, shard } from "./flags.ts";
 import { DEFAULT_BATCH } from "../../scenarios/index.ts";
-import { EARLY_RUNS, TIMED_ONLY, yieldOf } from "../../scenarios/timed.ts";
+import { EARLY_RUNS, TIMED_ONLY } from "../../scenarios/timed.ts";
 import { hostFor } from "./scenarios/load.ts";
 import { formatReference, isScenarioFile, type Overrides } from "./scenarios/reference.ts";
 import { addOverrides, selectScenarios, sourceOf } from "./selection.ts";
@@ -129,12 +129,12 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
     if (isSeveral && one !== undefined) return refuse(`--${one} needs a single scenario`);
     if (given(CAMPAIGN) !== undefined) {
       const first = firstSeedOf(host.campaigns.build());
-      const yields = Object.fromEntries(chosen.map((one, i) => [one, yieldOf(sources[i]!)]));
+      const weights = Object.fromEntries(loaded.map((one) => [one.name, one.weight ?? 1]));
       const earlyRuns = (source: string): number =>
         defaults.includes(source) ? EARLY_RUNS : Number(timed.includes(source));
       const early = Object.fromEntries(chosen.map((one, i) => [one, earlyRuns(sources[i]!)]));
       const reserve = name === ALL ? 1 : RESERVE;
-      const campaign = { ...campaignOf(chosen, flags, first, refuse), yields, early, reserve };
+      const campaign = { ...campaignOf(chosen, flags, first, refuse), weights, early, reserve };
       return runCampaign(campaign, hostFor(host, loaded));
     }
     if (name === undefined || isSeveral || given(MANY) !== undefined) {
@@ -185,7 +185,7 @@ function campaignOf(
   flags: Flags,
   first: number,
   refuse: Refuse,
-): Omit<Campaign, "yields" | "early" | "reserve"> {
+): Omit<Campaign, "weights" | "early" | "reserve"> {
   const { hours = 0, minutes = 0, seconds = 0, dir: directory, jobs: at } = flags;
   const range = flags.seeds ?? { first, last: NO_LAST };
   const total = hours + minutes + seconds;

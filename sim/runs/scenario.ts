@@ -17,6 +17,8 @@ export interface Scenario {
   readonly name: string;
   /** One line for people. */
   readonly summary: string;
+  /** Its shares of a campaign's time; 1 if absent. One that catches more bugs gets more. */
+  readonly weight?: number;
   readonly cluster: ClusterShape;
   readonly workload: Workload;
   readonly faults: readonly Fault[];

@@ -11,7 +11,7 @@ import { commandsOf, NOT_DETERMINISTIC, type RunName, runNameOf } from "./summar
 import type { Workers } from "./workers.ts";
 
 /** One run in so many is done again; of each batch one at least. */
-const ONE_IN = 20;
+const ONE_IN = 100;
 /** How many differing runs are analysed. */
 const MOST_EXPLAINED = 3;
 

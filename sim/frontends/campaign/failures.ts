@@ -3,7 +3,6 @@
  * shortest to read. Which ones does not depend on the order in which they come.
  */
 import { signatureOf } from "../shrink/signature.ts";
-import type { Run } from "./journal.ts";
 
 export interface Example {
   readonly scenario: string;
@@ -13,6 +12,8 @@ export interface Example {
   /** What is wrong in words. */
   readonly text: string;
 }
+
+export type FailedRun = Omit<Example, "text">;
 
 export interface FailureGroup {
   readonly signature: string;
@@ -30,7 +31,7 @@ const KEPT = 5;
 /** Adds a failed run; gives its group. */
 export function addFailure(
   groups: Map<string, FailureGroup>,
-  { scenario, seed, events, virtualSeconds }: Run,
+  { scenario, seed, events, virtualSeconds }: FailedRun,
   failure: { readonly check: string; readonly text: string },
 ): FailureGroup {
   const signature = signatureOf(failure);

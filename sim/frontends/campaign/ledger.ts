@@ -4,7 +4,7 @@
  */
 import { repeatsOne } from "../batch/determinism.ts";
 import { NOT_DETERMINISTIC } from "../batch/summary.ts";
-import { addFailure, type FailureGroup } from "./failures.ts";
+import { addFailure, type FailedRun, type FailureGroup } from "./failures.ts";
 import type { Again, Line, Run } from "./journal.ts";
 import { STALLED } from "../batch/tally.ts";
 
@@ -29,6 +29,7 @@ export class Ledger {
   readonly sum: Map<string, number> = new Map();
   /** Runs to be repeated yet, by their names. */
   readonly toRepeat: Map<string, Run> = new Map();
+  readonly #repeatedNames: Set<string> = new Set();
   repeated = 0;
   differing = 0;
   /** When the last line was written: the time that the campaign has had. */
@@ -114,14 +115,17 @@ export class Ledger {
     this.spentSeconds = Math.max(this.spentSeconds, at);
     const run = this.toRepeat.get(nameOf(again));
     // Another campaign has repeated it, too.
-    if (run === undefined) return undefined;
+    if (this.#repeatedNames.has(nameOf(again))) return undefined;
+    this.#repeatedNames.add(nameOf(again));
     this.toRepeat.delete(nameOf(again));
     this.repeated += 1;
-    if (difference !== "") this.#differ(run, difference);
+    // The journal of another release may have repeated a run that this one would not.
+    if (difference !== "")
+      this.#differ(run ?? { ...again, events: 0, virtualSeconds: 0 }, difference);
     return undefined;
   }
 
-  #differ(run: Run, text: string): void {
+  #differ(run: FailedRun, text: string): void {
     this.differing += 1;
     addFailure(this.failures, run, { check: NOT_DETERMINISTIC, text });
   }

@@ -10,7 +10,7 @@ import { durationText, kindsText } from "./duration.ts";
 import type { Run } from "./journal.ts";
 import type { Ledger } from "./ledger.ts";
 import { runNameIn, type Plan } from "./plan.ts";
-import type { EarlyRuns, Yields } from "./turns.ts";
+import type { EarlyRuns, Weights } from "./turns.ts";
 
 export interface Progress {
   /** Time goes by. */
@@ -64,7 +64,7 @@ export function progressOf(host: Host, command: Campaign, ledger: Ledger): Progr
 
 export interface Campaign {
   readonly plan: Plan;
-  readonly yields: Yields;
+  readonly weights: Weights;
   readonly early: EarlyRuns;
   /** The fraction of the time, up to 1, that goes to the first runs of the other scenarios. */
   readonly reserve: number;

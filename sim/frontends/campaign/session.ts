@@ -72,7 +72,7 @@ class Session {
   constructor(command: Campaign, book: Book, files: CampaignFiles, host: Host) {
     this.#command = command;
     this.#book = book;
-    this.#turns = new Turns(command.plan, command.yields, command.early, command.reserve);
+    this.#turns = new Turns(command.plan, command.weights, command.early, command.reserve);
     this.#files = files;
     this.#host = host;
     this.#spentBefore = book.ledger.spentSeconds;
@@ -131,9 +131,10 @@ class Session {
   }
 
   async #lane(workers: Workers): Promise<void> {
+    let turn: Turn | undefined;
     while (!this.#stopped) {
       if (this.#toRepeat().length >= REPEATS) await this.#repeat();
-      const turn = this.#hasTime() ? this.#turns.next(this.#book.ledger) : undefined;
+      turn = this.#hasTime() ? this.#turns.next(this.#book.ledger, turn?.scenario) : undefined;
       if (turn !== undefined) await this.#runOne(turn, workers);
       else if (this.#toRepeat().length > 0) await this.#repeat();
       else return;

@@ -1,7 +1,7 @@
 /**
- * Whose turn it is. Each scenario has one share of the time, and one more for each bug in its
- * yield. Next is the one that will have had the least time for its shares after one more run. A
- * short campaign would never reach those with a low yield, so a fraction of the time is reserved
+ * Whose turn it is. Each scenario has as many shares of the time as its weight.
+ * Next is the one that will have had the least time for its shares after one more run. A
+ * short campaign would never reach those with a low weight, so a fraction of the time is reserved
  * for first runs. The first seed decides with which scenario these begin. Another fraction goes to
  * the second and later runs of the scenarios that are to run several times early.
  */
@@ -13,14 +13,19 @@ export interface Turn {
   readonly seed: number;
 }
 
-/** By scenario, the number of bugs that it is known to catch. */
-export type Yields = Readonly<Record<string, number>>;
+/** By scenario, its shares of the time. */
+export type Weights = Readonly<Record<string, number>>;
 
-/** By scenario, how many runs it gets whatever its yield. The first precedes any second run. */
+/** By scenario, how many runs it gets whatever its weight. The first precedes any second run. */
 export type EarlyRuns = Readonly<Record<string, number>>;
 
 /** The fraction of the time for early runs after the first. More would starve the short runs. */
 const EARLY_FRACTION = 0.35;
+/**
+ * A worker stays with its scenario until that is ahead of the others by this factor. Each scenario
+ * makes other code hot, so a run costs less after one of its own kind.
+ */
+const STAY_FACTOR = 1.25;
 /** What a first run is taken to last. */
 const FIRST_SECONDS = 2;
 
@@ -52,17 +57,20 @@ export class Turns {
   /** A scenario for each run that was paid from `EARLY_FRACTION`. */
   readonly #repeated: string[] = [];
 
-  constructor(plan: Plan, yields: Yields, early: EarlyRuns, reserve: number) {
+  constructor(plan: Plan, weights: Weights, early: EarlyRuns, reserve: number) {
     this.#reserve = reserve;
     this.#plan = plan;
     for (const name of plan.scenarios) {
-      const shares = 1 + (yields[name] ?? 0);
+      const shares = weights[name] ?? 1;
       this.#lines.set(name, { shares, earlyRuns: early[name] ?? 0, underWay: 0, place: 0 });
     }
   }
 
-  /** The next run that has not been done and is not under way; undefined where there is none. */
-  next(ledger: Ledger): Turn | undefined {
+  /**
+   * The next run that has not been done and is not under way; undefined where there is none. `last`
+   * is the scenario of the worker's previous run.
+   */
+  next(ledger: Ledger, last?: string): Turn | undefined {
     let best: (Turn & { readonly line: Line; readonly due: number }) | undefined;
     const untried = this.#untried(ledger);
     const repeated = untried === undefined ? this.#nextRepeated(ledger) : undefined;
@@ -72,10 +80,11 @@ export class Turns {
       while (seed !== undefined && done.has(seed)) seed = seedAt(this.#plan, (line.place += 1));
       const meanSeconds = meanSecondsOf(ledger, scenario);
       const isFirst = (line.earlyRuns > 0 && line.place === 0) || scenario === untried;
+      const shares = line.shares * (scenario === last ? STAY_FACTOR : 1);
       const due =
         isFirst || scenario === repeated
           ? 0
-          : (wallSeconds + (line.underWay + 1) * meanSeconds) / line.shares;
+          : (wallSeconds + (line.underWay + 1) * meanSeconds) / shares;
       if (seed !== undefined && due < (best?.due ?? Infinity)) best = { scenario, seed, line, due };
     }
     if (best === undefined) return undefined;
@@ -100,7 +109,7 @@ export class Turns {
 
   /**
    * The scenario that lacks an early run, if all have begun and `EARLY_FRACTION` has time. Those
-   * with the fewest runs come first, and of these the one with the least yield.
+   * with the fewest runs come first, and of these the one with the least weight.
    */
   #nextRepeated(ledger: Ledger): string | undefined {
     const lacking = [...this.#lines]

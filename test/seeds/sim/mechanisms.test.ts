@@ -4,7 +4,6 @@
 import { setImmediate as drain } from "node:timers/promises";
 import * as assert from "uvu/assert";
 import { DEFAULT_BATCH, SCENARIOS } from "../../../scenarios/index.ts";
-import { NEW_SCENARIOS } from "../../../scenarios/timed.ts";
 import { build, type Built } from "../../../sim/build.ts";
 import { runSeed } from "../../../sim/run.ts";
 import { byName } from "../../../sim/runs/scenario.ts";
@@ -65,11 +64,11 @@ test("the first runs of a timed batch often have each mechanism", async () => {
   assert.equal(rare, []);
 });
 
-test("a new scenario is in the default batch, so its first run comes early", () => {
-  const absent = Object.keys(NEW_SCENARIOS).filter((name) =>
-    DEFAULT_BATCH.every((one) => one.name !== name),
+test("the scenarios outside the default batch have about a fifth of a campaign's time", () => {
+  const [inside, all] = [DEFAULT_BATCH, SCENARIOS].map((some) =>
+    some.reduce((sum, { weight }) => sum + weight!, 0),
   );
-  assert.equal(absent, []);
+  assert.ok(Math.abs(1 - inside! / all! - 1 / 5) < 1 / 20, `${inside} of ${all} shares`);
 });
 
 for (const [name, settings, points] of [

@@ -11,7 +11,7 @@ import { suite } from "../../harness.ts";
 const test = suite("sim/part");
 
 /** Throws when a step draws a number for the second time. */
-const repeats = partScenario("repeats", "", () => {
+const repeats = partScenario("repeats", 1, "", () => {
   const seen = new Set<number>();
   return {
     steps: 100,

@@ -10,7 +10,7 @@ import { suite } from "../../harness.ts";
 const test = suite("sim/parts: sql-functions");
 
 async function failureWith(examples: string): Promise<string> {
-  const scenario = partScenario("examples", "", (world) => functionsPart(world, examples));
+  const scenario = partScenario("examples", 1, "", (world) => functionsPart(world, examples));
   return (await runSeed(scenario, "1", drain)).violation?.text ?? "none";
 }
 

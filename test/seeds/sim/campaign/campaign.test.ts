@@ -128,7 +128,7 @@ test("runs that go otherwise when they are repeated are failures", async () => {
 test("so are runs that come to no end when they are repeated", async () => {
   const died = "TypeError: x is not a function\n    at run.ts:1";
   const m = machine((job) => (job.twice === true ? lostJob(job, died) : good(job)));
-  const { status, out } = await onMachine(m, "calm --seeds 1..30 --dir campaign");
+  const { status, out } = await onMachine(m, "calm --seeds 71..100 --dir campaign");
   assert.is(status, 1);
   assert.match(out, "the repeated run did not finish: TypeError: x is not a function\n");
 });
@@ -147,12 +147,12 @@ const leaky = (job: Job, before: readonly Job[], isLeak: (before: readonly Job[]
 
 test("the event at which repeated runs part is found in processes that have done nothing", async () => {
   const memo = machine((job, before) => leaky(job, before, ({ length }) => length > 0));
-  const { out } = await onMachine(memo, "calm --seeds 1..30 --dir campaign");
+  const { out } = await onMachine(memo, "calm --seeds 71..100 --dir campaign");
   assert.match(out, 'event 2 differs: "pure" in a fresh process, "leak" in its second run');
   // Only a certain other run does harm.
-  const poison = (before: readonly Job[]): boolean => before.some(({ seed }) => seed === "7");
+  const poison = (before: readonly Job[]): boolean => before.some(({ seed }) => seed === "77");
   const rare = machine((job, before) => leaky(job, before, poison));
-  const told = await onMachine(rare, "calm --seeds 1..40 --dir campaign");
+  const told = await onMachine(rare, "calm --seeds 71..110 --dir campaign");
   assert.match(told.out, /event 2 differs: "pure" in a fresh process, "leak" after \d+ other runs/);
 });
 
@@ -193,12 +193,12 @@ test("an interruption ends it with its report; what was under way is done again"
 test("a disk that fills up ends it with one line, and nothing that was written is lost", async () => {
   const m = machine();
   m.fullAfter = 10;
-  const full = await onMachine(m, "calm --seeds 1..30 --dir campaign");
+  const full = await onMachine(m, "calm --seeds 71..100 --dir campaign");
   assert.is(full.status, 2);
   assert.is(full.err, "sim: cannot write in campaign: no space left on device\n");
   assert.not(full.out.includes("PASS"), "no verdict over runs that were not written down");
   m.fullAfter = Infinity;
-  const { ran } = await onMachine(m, "calm --seeds 1..30 --dir campaign");
+  const { ran } = await onMachine(m, "calm --seeds 71..100 --dir campaign");
   assert.is(ran.length, 20);
 });
 

@@ -1,7 +1,6 @@
 import * as fc from "fast-check";
 import * as assert from "uvu/assert";
 import { DEFAULT_BATCH, SCENARIOS } from "../../../../scenarios/index.ts";
-import { YIELDS } from "../../../../scenarios/yields.ts";
 import { Ledger } from "../../../../sim/frontends/campaign/ledger.ts";
 import { NO_LAST, type Plan } from "../../../../sim/frontends/campaign/plan.ts";
 import { Turns } from "../../../../sim/frontends/campaign/turns.ts";
@@ -19,16 +18,16 @@ const planOf = (scenarios: readonly string[]): Plan => ({
   byReference: false,
 });
 
-/** Deals out time to scenarios with such runs and yields; gives the seconds that each has had. */
+/** Deals out time to scenarios with such runs and weights; gives the seconds that each has had. */
 function deal(
   lasts: readonly number[],
-  yields: readonly number[],
+  weights: readonly number[],
   seconds: number,
   reserve = 0,
   first = 1,
 ): number[] {
   const plan = { ...planOf(lasts.map((_, i) => String(i))), first };
-  const turns = new Turns(plan, Object.fromEntries(yields.entries()), {}, reserve);
+  const turns = new Turns(plan, Object.fromEntries(weights.entries()), {}, reserve);
   const ledger = new Ledger(plan.scenarios);
   while (ledger.total(({ wallSeconds }) => wallSeconds) < seconds) {
     const turn = turns.next(ledger);
@@ -42,22 +41,38 @@ function deal(
   return Array.from(ledger.scenarios.values(), ({ wallSeconds }) => wallSeconds);
 }
 
-test("each scenario has time by its yield, however long its runs are", async () => {
+test("each scenario has time by its weight, however long its runs are", async () => {
   const scenario = fc.tuple(fc.integer({ min: 1, max: 40 }), fc.nat(9));
   await fc.assert(
     fc.property(fc.array(scenario, { minLength: 2, maxLength: 12 }), (scenarios) => {
       const lasts = scenarios.map(([tenths]) => tenths / 10);
-      const yields = scenarios.map(([, bugs]) => bugs);
-      const perShare = deal(lasts, yields, 1000).map((had, i) => had / (1 + yields[i]!));
+      const weights = scenarios.map(([, bugs]) => 1 + bugs);
+      const perShare = deal(lasts, weights, 1000).map((had, i) => had / weights[i]!);
       assert.ok(Math.max(...perShare) - Math.min(...perShare) <= 4.001, String(perShare));
     }),
     { numRuns: 30 },
   );
 });
 
-test("the reserve gives first runs to scenarios without a yield, beginning by the seed", () => {
+test("a worker stays with its scenario until that is a quarter ahead", () => {
+  const plan = planOf(["a", "b"]);
+  const [turns, ledger] = [new Turns(plan, {}, {}, 0), new Ledger(plan.scenarios)];
+  const nothing = { at: 0, events: 0, operations: 0, virtualSeconds: 0, excused: false };
+  const ran: string[] = [];
+  while (ran.length < 1000) {
+    const turn = turns.next(ledger, ran.at(-1))!;
+    ledger.add({ type: "run", ...turn, ...nothing, trace: "t", wallSeconds: 1, counts: [] });
+    turns.ended(turn);
+    ran.push(turn.scenario);
+  }
+  assert.ok(ran.filter((name, i) => name !== ran[i - 1]).length < 30);
+  const share = ran.filter((name) => name === "a").length / ran.length;
+  assert.ok(Math.abs(share - 1 / 2) < 0.06, String(share));
+});
+
+test("the reserve gives first runs to scenarios of the least weight, beginning by the seed", () => {
   const dealt = (reserve: number, first: number): number[] =>
-    deal([1, 1, 1, 1, 1], [99, 0, 0, 0, 0], 12, reserve, first);
+    deal([1, 1, 1, 1, 1], [100, 1, 1, 1, 1], 12, reserve, first);
   assert.equal(dealt(1 / 6, 1), [10, 1, 1, 0, 0]);
   assert.equal(dealt(1 / 6, 3), [10, 0, 0, 1, 1]);
   assert.equal(dealt(1, 1), [8, 1, 1, 1, 1]);
@@ -81,11 +96,7 @@ test("a time limit alone runs the default batch once, and then scenarios by thei
     DEFAULT_BATCH.map(({ name }) => name),
   );
   const runsOf = (name: string): number => ran.filter((run) => run.startsWith(`${name}/`)).length;
-  const ranked = Object.keys(YIELDS).sort((a, b) => YIELDS[b]! - YIELDS[a]!);
-  assert.equal(
-    ranked.filter((name) => runsOf(name) === 0),
-    [],
-  );
+  const ranked = SCENARIOS.toSorted((a, b) => b.weight! - a.weight!).map(({ name }) => name);
   assert.ok(runsOf(ranked[0]!) > 3 * runsOf(ranked.at(-1)!));
   assert.ok(SCENARIOS.every(({ name }) => runsOf(name) > 0));
 });
