@@ -27,7 +27,7 @@ interface SafePoints {
 }
 
 const flatten = (value: unknown, path: string): (readonly [string, unknown])[] =>
-  isObject(value)
+  isObject(value) && Object.keys(value).length > 0
     ? Object.entries(value).flatMap(([key, item]) =>
         flatten(item, path === "" ? key : `${path}.${key}`),
       )

@@ -66,8 +66,6 @@ const stepsOf = (store: string): readonly (readonly [line: string, expected: Reg
   ],
   [`rule set ${groupFile(1)} --wait 1m`, /^0 .*all regions satisfy the rules\n$/s],
   ["rule list", /\npd +default .* yes\nq +r +voter +1 .* -\n/],
-  ["member leader-priority pd -2", /^0 member pd has leader priority -2/],
-  ["members", /PRIORITY\n.* -2\n$/],
   ["rule show q", /"group_override": true/],
   [`rule set ${groupFile(1, { start_key: "61" })}`, /^4 .*encoded, it is 6100000000000000F8/i],
   [`rule set ${groupFile(1, { start_key: "a/" })}`, /^2 .*stored as 612F000000000000F9/i],
@@ -106,6 +104,9 @@ test("each command changes what the next one shows, or is refused with its cause
       await ctl.says(line, expected);
     for (const key of settingsOfManual())
       await ctl.says(`config show ${key}`, new RegExp(`^0 ${key} = `));
+    const [, member] = /\n(\S+)/.exec(await ctl("members"))!;
+    await ctl.says(`member leader-priority ${member} -2`, /^0 member .* has leader priority -2/);
+    await ctl.says("members", /PRIORITY\n.* -2\n$/);
     const [, region, store] = /\n(\d+) +\S+ +\S+ +(\d+)/.exec(await ctl("regions"))!;
     await ctl.says(`operator add remove-peer ${region} ${store}`, /^4 .*would have 0 of 0 voters/);
     await ctl.says(`scheduler add evict-leader-scheduler ${store}`, /^0 /);
