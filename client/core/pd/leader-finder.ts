@@ -2,7 +2,7 @@
  * Finds the leader of the placement driver for the client library. The client stays with the first
  * cluster that it reaches, and follows the changes of its members.
  */
-import type { PdReply, TikvCall } from "../../../engine/protocol/services.ts";
+import type { PdCall, PdReply, TikvCall } from "../../../engine/protocol/services.ts";
 import { UNAUTHENTICATED, UNIMPLEMENTED } from "../../../engine/protocol/status.ts";
 import type { Backoff } from "../calls/backoff.ts";
 import { ClientError } from "../errors.ts";
@@ -16,7 +16,9 @@ import {
   lookupOf,
   searchLeader,
 } from "./leader-search.ts";
-import { Background, FAILOVER_MS } from "../calls/background.ts";
+import { Background, FAILOVER_MS, orUnknown } from "../calls/background.ts";
+import { UnansweredCalls } from "./unanswered-calls.ts";
+import { eitherOf } from "../calls/signals.ts";
 import { mayBeWrongNode } from "../calls/wrong-node.ts";
 
 const PROBE_PAUSE_MS = 500;
@@ -42,9 +44,11 @@ export class LeaderFinder {
   readonly #searches = new SharedLookups<"leader", string>();
   /** The members whose last call got no reply, oldest first. A search asks them last. */
   readonly #silent = new Set<string>();
+  readonly #unanswered: UnansweredCalls;
   readonly #probes: Background<"leader">;
   #leader: string | undefined;
   #isRefreshing = false;
+  #hasSeveralMembers = false;
   #isBootstrapped: boolean | undefined;
   /** The timestamps from a cluster that the client may still leave, and from those it has left. */
   #provisional: TimestampRange | undefined;
@@ -54,6 +58,7 @@ export class LeaderFinder {
     this.#ports = ports;
     this.#members = new Members(endpoints);
     this.#probes = new Background(ports, FAILOVER_MS);
+    this.#unanswered = new UnansweredCalls(ports.clock, (slow) => this.#lookBeyond(slow));
   }
 
   /** 0 until a leader has been found. */
@@ -64,6 +69,17 @@ export class LeaderFinder {
   /** The last leader found, unless a call to it has failed since. */
   get leader(): string | undefined {
     return this.#leader;
+  }
+
+  /** Calls `leader`. The call ends early once another member of the client's cluster leads. */
+  send(leader: string, call: PdCall, options: CallOptions): Promise<Answer<PdReply>> {
+    const { transport } = this.#ports;
+    if (this.#isBootstrapped !== true || !this.#hasSeveralMembers)
+      return transport.pd(leader, call, options);
+    const { timeoutMs, signal } = options;
+    return this.#unanswered.watch(leader, (replaced) =>
+      transport.pd(leader, call, { timeoutMs, signal: eitherOf(replaced, signal) }),
+    );
   }
 
   /** A call to `endpoint` has failed, or its reply was an error. */
@@ -115,6 +131,22 @@ export class LeaderFinder {
       first = await this.#searches.run(backoff, "leader", (own) => this.#search(own, asked));
       if (!this.#silent.has(first)) return;
       await this.#ports.clock.sleep(PROBE_PAUSE_MS, undefined);
+    }
+  }
+
+  /** Only a member's word about itself counts, because a follower may name a former leader. */
+  #lookBeyond(suspect: string): void {
+    const options = { timeoutMs: LOOKUP_TIMEOUT_MS, signal: undefined };
+    for (const endpoint of this.#members.endpoints()) {
+      if (endpoint === suspect) continue;
+      const asking = this.#ports.transport.pd(endpoint, getMembers(), options).then((answer) => {
+        const found = lookupOf(answer, this.#members);
+        if (found.type !== "leader" || found.leader !== endpoint) return;
+        this.#leader = endpoint;
+        this.#silent.add(suspect);
+        this.#unanswered.endAllAt(suspect);
+      });
+      void orUnknown(asking);
     }
   }
 
@@ -198,6 +230,7 @@ export class LeaderFinder {
     if (found.type !== "leader") return found;
     this.#members.cluster = found.cluster;
     this.#leader = found.leader;
+    this.#hasSeveralMembers = response.members.length > 1;
     if (isFirst) transport.repeat?.(REFRESH_MEMBERS_MS, () => void this.#refresh());
     return found;
   }

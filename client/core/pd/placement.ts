@@ -356,7 +356,7 @@ export class Placement {
     const leader = finder.leader ?? (await finder.find(backoff));
     const options = { timeoutMs: backoff.timeoutMs(CALL_WITHIN_MS), signal: backoff.signal };
     const call = make(RequestHeader.make({ clusterId: finder.cluster }));
-    const answer = await this.#ports.transport.pd(leader, call, options);
+    const answer = await finder.send(leader, call, options);
     let problem: string;
     let code = 0;
     let type: ErrorType = ErrorType.OK;

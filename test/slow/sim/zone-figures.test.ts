@@ -117,4 +117,14 @@ test("the member with the highest priority leads PD, so timestamps are near its 
   }
 });
 
+test("neither a client nor a store waits out its timeout for a lost leader of PD", async () => {
+  const zones = { a: {}, b: { stores: 0 }, c: { stores: 0, leaderPriority: 1 } };
+  const faults = [{ type: "power-loss", target: "pd 3", at: "2s", for: "5s" }];
+  const definition = { cluster: { zones, regions: 1 }, workload, duration: "7s", faults };
+  const { lines, originUs, writesUnavailable } = await measure(await loadDefinition(definition));
+  const elected = lines.find(({ topic, timeUs }) => topic === "leader" && timeUs > originUs + 2e6)!;
+  const electionMs = (elected.timeUs - originUs) / 1000 - 2000;
+  assert.ok(lengthMs(writesUnavailable) < electionMs + 700, `${lengthMs(writesUnavailable)} ms`);
+});
+
 test.run();

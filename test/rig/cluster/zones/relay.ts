@@ -90,7 +90,7 @@ export class Relay {
   async #delay(): Promise<void> {
     const dueMs = performance.now() + this.roundTripMs / 2;
     // A timer can fire up to a millisecond early.
-    while (performance.now() < dueMs) await sleep(dueMs - performance.now());
+    while (performance.now() < dueMs) await sleep(Math.max(0, dueMs - performance.now()));
   }
 }
 
