@@ -131,7 +131,7 @@ const verdictsText = (runs: readonly Measured[]): string =>
       );
       return [...alike.values()].map((some) => {
         const { seed, downtime } = some[0]!;
-        const seeds = some.length === 1 ? `seed ${seed}` : `${some.length} seeds, such as ${seed}`;
+        const seeds = `seed ${seed}${some.length === 1 ? "" : ` and ${some.length - 1} more`}`;
         return `at the ${when} (${seeds}), the cluster ${downtime.verdicts[when]!.text}\n`;
       });
     })

@@ -31,7 +31,7 @@ export interface StepOutcome {
 export type Stretch = Pick<Period, "fromMs" | "lastsMs">;
 
 export const PHASES = ["before", "during", "after"] as const;
-/** Before the first fault or step, while one is in effect, and at any other time. */
+/** Before the first fault or step, while one is in effect, and after the last. */
 export type Phase = (typeof PHASES)[number];
 
 export const CALL_KINDS = ["read", "commit"] as const;

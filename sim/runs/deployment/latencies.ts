@@ -33,6 +33,11 @@ export class Latencies {
     this.#last.set(group, { phase, ms, endUs });
   }
 
+  forget(phase: Phase): void {
+    this.#weightsUs.delete(phase);
+    for (const [group, sample] of this.#last) if (sample.phase === phase) this.#last.delete(group);
+  }
+
   mediansMs(timeUs: number): Partial<Record<Phase, number>> {
     const medians: Partial<Record<Phase, number>> = {};
     for (const phase of PHASES) {

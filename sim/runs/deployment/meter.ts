@@ -131,6 +131,7 @@ export class Meter {
   /** Returns what to call when the step ends. */
   beginStep(text: string): () => void {
     const end = this.causes.addStep(text);
+    this.#forgetGap();
     return () => {
       end();
       this.#disturb(0);
@@ -221,6 +222,12 @@ export class Meter {
     }
   }
 
+  /** The time between two faults or steps has turned out not to be after them. */
+  #forgetGap(): void {
+    for (const { prober } of this.#zones)
+      for (const latencies of Object.values(prober.latencies)) latencies.forget("after");
+  }
+
   /** 0 stands for PD, and so for all groups. */
   #disturb(group: number): void {
     this.disturbedUs = this.#world.timeUs;
@@ -234,7 +241,10 @@ export class Meter {
     const disturb = (group: number = 0): void => this.#disturb(group);
     on(world, FAULT_INJECTED, (_, type, text, lastsUs) => {
       // The operator adds its steps, because it knows when they end. No probe waits for a client.
-      if (!NO_CAUSES.includes(type)) this.causes.addFault(text, lastsUs);
+      if (!NO_CAUSES.includes(type)) {
+        this.causes.addFault(text, lastsUs);
+        this.#forgetGap();
+      }
       disturb();
     });
     const statuses = world.servers.map(({ status }) => status);

@@ -149,7 +149,8 @@ export class Prober {
     this.waiting.add(wait);
     await this.#untilSuccess(call);
     this.waiting.delete(wait);
-    latencies.add(group, phase, wait.fromUs, world.timeUs);
+    if (phase !== "after" || this.#listener.phase() === "after")
+      latencies.add(group, phase, wait.fromUs, world.timeUs);
     this.#listener.onSuccess(wait);
   }
 

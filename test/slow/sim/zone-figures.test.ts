@@ -43,6 +43,17 @@ test("a read takes two round trips and a commit three, and a slow link lengthens
   assert.match(table, /^zone office: a commit during +45\dms \(45\dms\) +45\dms/m);
 });
 
+test("the time between two faults is not after them", async () => {
+  const slow = { type: "slow-link", delay: "50ms", ...LINK };
+  const faults = [
+    { ...slow, for: "1s" },
+    { ...slow, at: "6s", for: "forever" },
+  ];
+  const definition = { cluster: SPLIT, workload, duration: "8s", faults };
+  const { clients } = await measure(await loadDefinition(definition));
+  assert.equal(Object.keys(clients[1]!.medianMs.commit), ["before", "during"]);
+});
+
 test("a lost packet comes again, so a lossy link delays calls and fails none", async () => {
   const faults = [{ type: "slow-link", loss: 0.2, ...LINK, for: "20s" }];
   const { clients } = await measure(await loadDefinition({ cluster: SPLIT, workload, faults }));
