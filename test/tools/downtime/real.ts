@@ -29,10 +29,11 @@ interface Sample {
 export const STARTS: readonly string[] = ["0", "A", "P", "a", "i", "q"];
 export const ROUND_TRIP_MS = 40;
 
-const PAUSE_MS = 300;
+/** Long enough that the probes do not load a small machine. A fault ends the pause. */
+const PAUSE_MS = 2000;
 const RETRY_MS = 50;
 const PATIENCE_MS = 180_000;
-const BEFORE_MS = 6000;
+const BEFORE_MS = 12_000;
 
 export class RealCluster {
   readonly zones: ZoneCluster;
@@ -81,10 +82,15 @@ export class RealCluster {
       commit: (key) => go("append", "optimistic-async-one-phase", "x", key),
     };
     const end = new AbortController();
-    const probing = [own, ...(program ? [other] : [])].map((one) => this.#probe(one, end.signal));
+    const start = Promise.withResolvers<void>();
+    const probing = [own, ...(program ? [other] : [])].map((one) =>
+      this.#probe(one, start.promise, end.signal),
+    );
     await sleep(BEFORE_MS);
     const fromMs = performance.now();
-    await fault().finally(() => end.abort());
+    const lasting = fault();
+    start.resolve();
+    await lasting.finally(() => end.abort());
     const samples = await Promise.all(probing);
     connection.close();
     program?.end();
@@ -107,10 +113,18 @@ export class RealCluster {
   }
 
   /** Calls each region again and again, with new keys, so that no call meets a lock. */
-  async #probe(client: Client, signal: AbortSignal): Promise<readonly Sample[]> {
+  async #probe(
+    client: Client,
+    fault: Promise<void>,
+    signal: AbortSignal,
+  ): Promise<readonly Sample[]> {
     const samples: Sample[] = [];
     const repeat = async (kind: keyof Client, start: string): Promise<void> => {
-      for (; !signal.aborted; await sleep(PAUSE_MS)) {
+      let hasBegun = false;
+      const beginning = fault.then(() => (hasBegun = true));
+      const pause = (): Promise<unknown> =>
+        Promise.race([sleep(PAUSE_MS * (0.5 + Math.random())), ...(hasBegun ? [] : [beginning])]);
+      for (; !signal.aborted; await pause()) {
         const fromMs = performance.now();
         while (!(await client[kind](`${start}${this.#keys++}`))) {
           if (performance.now() - fromMs > PATIENCE_MS) throw new Error(`no ${kind} succeeds`);
