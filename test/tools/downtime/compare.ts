@@ -41,6 +41,11 @@ const CASES: readonly Case[] = [
     real: ({ zones }, zone) => during(LOSS_SECONDS, zones.relay.isolate(zone)),
   },
   {
+    name: "a zone freezes",
+    simulated: (zone) => ({ faults: [{ type: "pause", target: `zone ${zone}`, ...LOSS }] }),
+    real: ({ zones }, zone) => during(LOSS_SECONDS, zones.freeze(zone)),
+  },
+  {
     name: "the clients' link to a zone is cut",
     simulated: (zone) => ({
       faults: [

@@ -59,6 +59,13 @@ export class ZoneCluster {
     this.#startNode(zone, args);
   }
 
+  /** Stops the zone's processes, whose kernel goes on. Returns the function that resumes them. */
+  freeze(zone: string): () => void {
+    const pids = this.#network.pids(zone);
+    for (const pid of pids) process.kill(pid, "SIGSTOP");
+    return () => pids.forEach((pid) => process.kill(pid, "SIGCONT"));
+  }
+
   /** The advertised addresses of the zone's member and store. */
   addressesOf(zone: string): readonly string[] {
     return [CLIENT_PORT, STORE_PORT].map((port) => this.#advertised(zone, port));
