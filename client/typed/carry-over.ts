@@ -6,17 +6,17 @@
  * 1. Unknown fields never leave their key.
  * 2. They vanish only with their own object, or on request.
  */
-import { equalBytes, type Key } from "../../engine/base/bytes.ts";
+import type { Key } from "../../engine/base/bytes.ts";
 import { keyText } from "../core/bytes.ts";
 import { connectionOf } from "../core/connection.ts";
 import { isSameDatabase } from "../core/routing/same-database.ts";
 import type { CodecCall, Complete } from "./codec-call.ts";
-import { copyOf, differences, isSame, pathText } from "./fields.ts";
+import { copyOf, differences, pathText } from "./fields.ts";
 import type { Origin, Recognised } from "./origins.ts";
 import { CLONE, OTHER_PLACE } from "./remedies.ts";
 import { resultOf, type StandardSchema } from "./schema.ts";
+import { asLastPut, notePut, refuseReusedKey } from "./stale-reads.ts";
 import { firstUnknown, partsOf, type SchemaRead } from "./stored-objects.ts";
-import { unknownNames, unknownPartOf } from "./stored-objects.ts";
 import { fieldText, type Replaced, withUnknownFields } from "./unknown-fields.ts";
 
 /** An encoded value that has not got its unknown fields yet. */
@@ -51,9 +51,11 @@ export function carryOver(write: Write, old: Uint8Array | undefined, t: object):
     bytes: old!,
   };
   return write.encodeWith((schema, value) => {
-    if (replaced !== undefined) refuseReusedKey(recognised, replaced, value);
-    const content = withUnknownFields(schema, value, recognised, replaced);
-    return readBack(schema, value, content);
+    const objects = replaced ? asLastPut(recognised, replaced) : recognised;
+    if (replaced !== undefined) refuseReusedKey(objects, replaced, value);
+    const content = readBack(schema, value, withUnknownFields(schema, value, objects, replaced));
+    notePut({ value, recognised }, replaced);
+    return content;
   });
 }
 
@@ -91,27 +93,6 @@ function readOfReplaced(write: Write, old: Uint8Array): CodecCall | undefined {
   throw new Error(
     `it may erase fields of the stored value, which this program cannot read (${problem}). ` +
       "To replace that value anyway, delete it first",
-  );
-}
-
-/**
- * If both the known and the unknown fields of a record have changed since its read, its key may
- * have been deleted and reused. The write would then get the unknown fields of another record.
- */
-function refuseReusedKey(all: readonly Recognised[], replaced: Replaced, next: unknown): void {
-  const [name] = unknownNames(replaced);
-  if (name === undefined || all.length === 0 || isSame(next, replaced.value)) return;
-  const deciding = all[0]!.path.length === 0 ? all.slice(0, 1) : all;
-  for (const source of new Set(deciding.flatMap((one) => one.origins.map((o) => o.source)))) {
-    if (equalBytes(source.bytes, replaced.bytes)) return;
-    const read = source.read();
-    if (isSame(read.value, replaced.value)) return;
-    if (isSame(unknownPartOf(read), unknownPartOf(replaced))) return;
-  }
-  throw new Error(
-    "the key may have another record than when this value was read, and the value would get " +
-      `${fieldText([name])}. To update the present record, read and put it in one transaction. ` +
-      "To replace it, delete it first",
   );
 }
 

@@ -60,9 +60,24 @@ export function unknownNames({ stored, value }: SchemaRead): Path {
   return [...items.keys()].slice(itemsOf(value)?.length ?? items.length);
 }
 
-/** The fields of `unknownNames`, with their values. */
-export const unknownPartOf = (read: SchemaRead): Fields =>
-  Object.fromEntries(unknownNames(read).map((name) => [name, fieldAt(read.stored, [name])]));
+/** Equal for objects whose `unknownNames` have the same values. */
+export const unknownId = (read: SchemaRead): string =>
+  contentId(
+    unknownNames(read)
+      .toSorted((a, b) => (a < b ? -1 : 1))
+      .map((name) => [name, fieldAt(read.stored, [name])]),
+  );
+
+/** `read` and all objects in it, with their places. */
+export function* objectsIn(
+  read: SchemaRead,
+  path: Path = [],
+  parts: typeof partsOf = partsOf,
+): Generator<readonly [Path, SchemaRead], void> {
+  yield [path, read];
+  for (const [name, part] of parts(read))
+    if (isObject(part.stored)) yield* objectsIn(part, [...path, name], parts);
+}
 
 /** The names of all fields that the schema has left out, with `*` for each position in a list. */
 export function allUnknown(read: SchemaRead, prefix: string = ""): string[] {

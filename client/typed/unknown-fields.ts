@@ -16,13 +16,8 @@ import type { Origin, Recognised, Source } from "./origins.ts";
 import { accepts, isSchema, type StandardSchema } from "./schema.ts";
 import { optionsOf } from "./schema-structure.ts";
 import { fieldsOf, firstUnknown, isObject, itemsOf, listLike } from "./stored-objects.ts";
-import {
-  contentId,
-  partsOf,
-  type SchemaRead,
-  unknownNames,
-  unknownPartOf,
-} from "./stored-objects.ts";
+import { contentId, objectsIn, partsOf, type SchemaRead } from "./stored-objects.ts";
+import { unknownId, unknownNames } from "./stored-objects.ts";
 
 /** The value that a write replaces. */
 export interface Replaced extends SchemaRead {
@@ -122,7 +117,7 @@ class Merge {
     if (this.#replaced === undefined || this.#plain.length === 0) return;
     const [others, gone]: [Placed[], Placed[]] = [[], []];
     let lost: Path | undefined;
-    for (const [path, read] of this.#objectsIn(this.#replaced)) {
+    for (const [path, read] of objectsIn(this.#replaced, [], partsAndDefaults)) {
       const fields = fieldsOf(read.value);
       if (!fields || path.length === 0 || this.#claimed.has(read.stored)) continue;
       const [name] = unknownNames(read);
@@ -220,7 +215,7 @@ class Merge {
     if (atPlace !== undefined && (path.length === 0 || equalBytes(source.bytes, replaced.bytes)))
       return narrowed(atPlace, own);
     this.#byContent ??= Map.groupBy(
-      Array.from(this.#objectsIn(replaced), ([, read]) => read),
+      objectsIn(replaced, [], (one) => this.#partsOf(one)).map(([, read]) => read),
       ({ value }) => contentId(value),
     );
     const alike = this.#byContent.get(contentId(own.value)) ?? [];
@@ -241,12 +236,15 @@ class Merge {
   #partsOf(read: SchemaRead): Map<Path[number], SchemaRead> {
     return this.#parts.getOrInsertComputed(read, () => partsOf(read));
   }
+}
 
-  *#objectsIn(read: SchemaRead, path: Path = []): Generator<readonly [Path, SchemaRead], void> {
-    yield [path, read];
-    for (const [name, part] of this.#partsOf(read))
-      if (isObject(part.stored)) yield* this.#objectsIn(part, [...path, name]);
-  }
+/** An object that the schema adds to each read is no new one, so it counts as stored. */
+function partsAndDefaults(read: SchemaRead): Map<Path[number], SchemaRead> {
+  const parts = partsOf(read);
+  for (const [name, value] of Object.entries(fieldsOf(read.value) ?? {}))
+    if (isObject(value) && !isObject(parts.get(name)?.stored))
+      parts.set(name, { stored: value, value });
+  return parts;
 }
 
 /** `current` without the fields that the program's own read, by another schema, has left out. */
@@ -257,8 +255,6 @@ function narrowed(current: SchemaRead, own: SchemaRead): SchemaRead {
   const seen = Object.entries(known).filter(([name]) => !unseen.includes(name));
   return { stored: current.stored, value: Object.fromEntries(seen) };
 }
-
-const unknownId = (read: SchemaRead): string => contentId(unknownPartOf(read));
 
 const optionOf = (schema: StandardSchema, value: unknown): unknown =>
   optionsOf(schema)?.find((option) => isSchema(option) && accepts(option, copyOf(value)));

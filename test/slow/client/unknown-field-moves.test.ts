@@ -9,6 +9,7 @@ import {
   ada,
   bob,
   key,
+  KINDS,
   person,
   releases,
   updated,
@@ -85,6 +86,43 @@ test("an inner object has the fields that another process has given it since the
     await newer.put(client, [1], [bob, { ...ada, phone: "9" }]);
     await older.put(client, [1], [{ ...first, name: "Eve" }, second]);
     deepStrictEqual(await newer.get(client, [1]), [{ name: "Eve", phone: "9" }, bob]);
+  }));
+
+test("a value that is put again and again gets the newest fields, also if a put does not commit", () =>
+  withClient(async (client) => {
+    for (const declare of Object.values(KINDS)) {
+      const [older, newer] = releases(person.extend({ friends: z.array(person) }), declare);
+      await newer.put(client, [1], { ...ada, friends: [ada, bob] });
+      const held = await older.get(client, [1]);
+      for (const phone of ["a", "b", "c"]) {
+        held.name += "!";
+        held.friends.reverse()[0].name += "!";
+        await using abandoned = await client.begin();
+        await older.put(abandoned, [1], { ...held, name: "never" });
+        const before = await newer.get(client, [1]);
+        await older.put(client, [1], held);
+        const after = await newer.get(client, [1]);
+        const phones = (user: any): string[] => user.friends.map((one: any) => one.phone);
+        deepStrictEqual([after.name, after.phone], [held.name, before.phone]);
+        deepStrictEqual(phones(after), phones(before).toReversed());
+        for (const one of [after, ...after.friends]) one.phone += phone;
+        await newer.put(client, [1], after);
+      }
+    }
+  }));
+
+test("a record that is written back neither gets nor erases the inner fields of a later one", () =>
+  withClient(async (client) => {
+    const [older, newer] = releases(person.extend({ login: z.object({ by: z.string() }) }));
+    for (const by of ["password", "key"]) {
+      await newer.put(client, [1], { name: "Ada", login: { by: "password", hash: "of Ada" } });
+      const read = await older.get(client, [1]);
+      const next = { name: "Bob", login: { by, hash: "of Bob" } };
+      await newer.delete(client, [1]);
+      await newer.put(client, [1], next);
+      await rejects(older.put(client, [1], read), /may have another record.*"login.hash"/);
+      deepStrictEqual(await newer.get(client, [1]), next);
+    }
   }));
 
 test("a write through a wider schema than that of the read erases nothing", () =>

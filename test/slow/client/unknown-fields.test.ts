@@ -292,6 +292,24 @@ test("an item may be removed while an object without unknown fields is edited", 
     await rejects(updated(client, cart, stored, logged), UNCLEAR);
   }));
 
+test("neither a default nor an edited dictionary is the new form of a removed item", () =>
+  withClient(async (client) => {
+    const cart = z.object({
+      items: z.array(person.extend({ tags: z.object({}).default({}) })),
+      owner: person.default({ name: "nobody" }),
+      coupons: z.record(z.string(), z.int()),
+    });
+    const emptied = (read: any) => ({ ...read, items: read.items.slice(1), coupons: {} });
+    deepStrictEqual(
+      await updated(client, cart, { items: [ada, bob], coupons: { a: 1 } }, emptied),
+      {
+        items: [{ ...bob, tags: {} }],
+        owner: { name: "nobody" },
+        coupons: {},
+      },
+    );
+  }));
+
 test("`writeAs` refuses a write that would lose a value", () =>
   withClient(async (client) => {
     const version2 = { key, version: 2, migrations: { 2: (old: unknown) => old } };
