@@ -52,6 +52,7 @@ export const IMPORT_OPTIONS: readonly Option[] = [
     "--from-version <n>",
     "the collection's version in an export that does not record it",
   ).argParser(whole(0)),
+  new Option("--drop-fields", "leave out the fields that a migration returns and the schema lacks"),
   new Option("--columns <names>", "of CSV that has no header, such as shop,id,name"),
   new Option("--delimiter <character>", "of CSV, or the word tab (default: as in the header)"),
   new Option("--quoting <style>", "of CSV; backslash is PostgreSQL's text format").choices([

@@ -40,8 +40,13 @@ test("a later version migrates an export with its types, and an earlier one refu
     tags: { at: "$date", ids: { 0: "$bigint" } },
   });
   const expected = [{ cents: 3500, zip: "10115", ms: 5, next: [6n] }];
-  same(await second.values(file), expected);
-  const later = await exported(second, file);
+  await second.refuses(
+    file,
+    "",
+    /line 1: the migration returns .*: euros, at, ids\..*--drop-fields/,
+  );
+  same(await second.values(file, "--drop-fields"), expected);
+  const later = await exported(second, `${file} --drop-fields`);
   same(await second.values(later), expected);
   await first.refuses(later, "", /line 1: the record has version 2, but rows declares 1/);
 });
@@ -50,9 +55,8 @@ test("an export without versions needs its version, and the types of doubtful te
   const file = saved(lineWith(""));
   await second.refuses(file, "", /line 1: the record has no version.*--from-version/);
   await second.refuses(file, "--from-version 1", /need the type of zip.*--types 'zip=TYPE'/);
-  same(await second.values(file, "--from-version 1 --types zip=string,at=date"), [
-    { cents: 3500, zip: "10115", ms: 5, next: [] },
-  ]);
+  const flags = "--from-version 1 --types zip=string,at=date --drop-fields";
+  same(await second.values(file, flags), [{ cents: 3500, zip: "10115", ms: 5, next: [] }]);
   await second.refuses(file, "--from-version 2", /line 1, field cents/);
 });
 

@@ -86,10 +86,8 @@ export class JsonLines {
     // Without a schema, an export has written all tags within the value.
     if (version === undefined && loaded.schema !== undefined && types.get("*") !== "string")
       refuseUntyped(json, (name) => types.has(name));
-    return {
-      ...row,
-      value: migrated(loaded, untagged(settled(undefined, json, this.#ofExport)), from),
-    };
+    const old = untagged(settled(undefined, json, this.#ofExport));
+    return { ...row, value: migrated(loaded, old, from, flags.dropFields === true) };
   }
 
   #keyOf(json: unknown): unknown[] {

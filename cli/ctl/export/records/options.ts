@@ -13,6 +13,7 @@ export interface SourceFlags extends Reading {
   readonly rename?: string;
   readonly charset?: string;
   readonly fromVersion?: number;
+  readonly dropFields?: true;
   readonly columns?: string;
   readonly delimiter?: string;
   readonly quoting?: "csv" | "backslash" | "none";
@@ -55,6 +56,8 @@ export function mappingOf(loaded: LoadedCollection, flags: SourceFlags): Mapping
     usage("--charset needs a name such as windows-1252, shift_jis or utf-16le");
   if (fromVersion !== undefined && keyFields !== undefined)
     usage("--from-version is for an export, which needs no --key-fields");
+  if (flags.dropFields === true && keyFields !== undefined)
+    usage("--drop-fields is for an export: leave a column or field out with --types NAME=skip");
   const { version } = declaration.layout.codec;
   if (fromVersion !== undefined && fromVersion > version)
     usage(`--from-version is above the version ${version} of ${name}`);

@@ -7,6 +7,7 @@ import { isPlain, pathText, findFields } from "../../../../client/typed/fields.t
 import { formatCodecOf } from "../../../../client/typed/format-codec.ts";
 import { migrate, migrationsOf, stepsFrom } from "../../../../client/typed/migrations.ts";
 import { validated } from "../../../../client/typed/schema.ts";
+import { allUnknown } from "../../../../client/typed/stored-objects.ts";
 import { codecOf } from "../../../../client/typed/subspace-values.ts";
 import { EXIT } from "../../../common/failure.ts";
 import type { LoadedCollection } from "../../../collections/load.ts";
@@ -14,7 +15,7 @@ import { tagged } from "../../../collections/tagged-json.ts";
 import { usage } from "../../live/input.ts";
 import { LineError } from "../reader.ts";
 import type { Fields } from "../record.ts";
-import { optionText } from "./bad-lines.ts";
+import { listed, optionText } from "./bad-lines.ts";
 
 /** What an export writes for a date, a big integer, or bytes whose base64 has padding. */
 const MAY_BE_TYPED = /^(?:[+-]?\d{4,6}-\d\d-\d\dT[\d:.]{12}Z|0|-?[1-9]\d*|[\w+/]+==?)$/;
@@ -89,6 +90,7 @@ export function migrated(
   { declaration: { declared }, schema, json }: LoadedCollection,
   old: unknown,
   from: number,
+  dropsFields: boolean,
 ): unknown {
   if (formatCodecOf(codecOf<unknown, unknown>(declared.value)) === undefined)
     usage(
@@ -99,5 +101,12 @@ export function migrated(
     migrations: declared.migrations,
   })!;
   const value = json.revived(migrate(stepsFrom(migrations, from, false), old));
-  return schema === undefined ? value : validated(schema, value);
+  if (schema === undefined) return value;
+  const result = validated(schema, value);
+  const stripped = dropsFields ? [] : allUnknown({ stored: value, value: result });
+  if (stripped.length > 0)
+    usage(
+      `the migration returns fields that the schema does not know: ${listed(stripped)}. To keep them, add them to the schema. To leave them out, add --drop-fields`,
+    );
+  return result;
 }
