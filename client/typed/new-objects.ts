@@ -21,7 +21,7 @@ interface Outline {
   readonly place: string;
   /** Each simple field with its value. */
   readonly facts: readonly string[];
-  /** The facts, and the names of all fields. */
+  /** The facts, the name of each field, and the list of these names. */
   readonly traits: ReadonlySet<string>;
 }
 
@@ -56,11 +56,12 @@ export function hasNewObject(
 
 function outlineOf({ path, fields }: Placed): Outline {
   const entries = Object.entries(fields).filter(([, field]) => field !== undefined);
+  const names = entries.map(([name]) => JSON.stringify(name));
   const facts = entries.filter(([, field]) => !hasObjects(field)).map(contentId);
   return {
     place: JSON.stringify(path.filter((step) => typeof step === "string")),
     facts,
-    traits: new Set([...entries.map(([name]) => JSON.stringify(name)), ...facts]),
+    traits: new Set([...facts, ...names, `{${names.join()}}`]),
   };
 }
 

@@ -292,6 +292,17 @@ test("an item may be removed while an object without unknown fields is edited", 
     await rejects(updated(client, cart, stored, logged), UNCLEAR);
   }));
 
+test("a total may change with the removal of an item, but a narrower object may be that item", () =>
+  withClient(async (client) => {
+    const price = z.object({ cents: z.int() });
+    const cart = z.object({ items: z.array(price.extend(person.shape)), total: price });
+    const items = [ada, bob].map((one, i) => ({ ...one, cents: 5 + i }));
+    const stored = { items, total: { cents: 11 } };
+    const to = (cents: number) => (read: any) => ({ items: read.items.slice(1), total: { cents } });
+    deepStrictEqual(await updated(client, cart, stored, to(6)), to(6)(stored));
+    await rejects(updated(client, cart, stored, to(5)), UNCLEAR);
+  }));
+
 test("neither a default nor an edited dictionary is the new form of a removed item", () =>
   withClient(async (client) => {
     const cart = z.object({
