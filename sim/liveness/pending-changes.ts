@@ -54,6 +54,13 @@ function requestedOf({ state, inbox }: PlacementMachine, add: Add): void {
       if (step.type === "change_roles") add(region, step);
     }
     const known = byId(leadership.registry, region);
+    // An administrator's removal is ordered at the next heartbeat, whatever has failed by then.
+    const next = plan.kind === "admin" && status === "running" ? plan.steps[current] : undefined;
+    const leaving = known?.region.peers.find(
+      ({ storeId }) => next?.type === "remove" && storeId === next.store,
+    );
+    if (known !== undefined && leaving !== undefined)
+      add(region, arrangedBy(known.region.peers, [changeOf(leaving, ConfChangeType.RemoveNode)]));
     if (status === "success" || order === undefined || known === undefined) continue;
     const changes = changesOf(order);
     if (changes.length > 0) add(region, arrangedBy(known.region.peers, changes));
