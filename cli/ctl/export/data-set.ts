@@ -57,6 +57,9 @@ export interface DataSet {
   readonly ingest?: (batches: AsyncIterable<readonly Pair[]>) => Promise<void>;
 }
 
+/** The timeout of a call includes its wait for the others, which a busy store must meet. */
+const CONCURRENT_SWAPS = 128;
+
 const GC_TTL_SECONDS = 300;
 
 /** Unless `readOnly`, creates an embedded database that does not exist. */
@@ -231,13 +234,15 @@ async function insertRaw(
   entries: readonly (NumberedPair & Entry)[],
 ): Promise<number> {
   const now = await data.now();
-  const inserts = entries.map(async (entry) => {
-    const value = await data.insertRaw(entry, now);
-    return absent([entry], value ? [{ key: keyToBytes(entry.key), value }] : []).length;
-  });
-  await Promise.allSettled(inserts);
   let written = 0;
-  for (const insert of inserts) written += await insert;
+  for (let at = 0; at < entries.length; at += CONCURRENT_SWAPS) {
+    const inserts = entries.slice(at, at + CONCURRENT_SWAPS).map(async (entry) => {
+      const value = await data.insertRaw(entry, now);
+      return absent([entry], value ? [{ key: keyToBytes(entry.key), value }] : []).length;
+    });
+    await Promise.allSettled(inserts);
+    for (const insert of inserts) written += await insert;
+  }
   return written;
 }
 

@@ -76,6 +76,25 @@ test("a raw import keeps a value that is written after its check", () => {
   });
 });
 
+test("a raw import does not time out behind its own calls at a slow store", () => {
+  const cluster = new SimulatedCluster("slow raw import", 1);
+  return cluster.run(async (_, ports) => {
+    const transport: typeof ports.transport = Object.create(ports.transport);
+    transport.pd = (...call) => ports.transport.pd(...call);
+    let turn = Promise.resolve();
+    transport.tikv = async (address, call, options) => {
+      if (call.method === "RawCompareAndSwap")
+        await (turn = turn.then(() => ports.clock.sleep(40, undefined)));
+      return await ports.transport.tikv(address, call, options);
+    };
+    const run = runOn(() => cluster.rawClusterOf({ ...ports, transport }));
+    await withClusterDataSet(run, { raw: true }, EVERYWHERE, async (data) => {
+      const pairs = Array.from({ length: 320 }, (__, i) => pair(`k${i}`, "v"));
+      assert.equal(await data.write(pairs, false), pairs.length);
+    });
+  });
+});
+
 test("--cf without --raw is refused before a connection is made", async () => {
   const flags = { cf: "write" } as Parameters<typeof withDataSet>[0];
   assert.match(
