@@ -28,10 +28,9 @@ export function checkKeys(rights: Rights, access: Access, call: TikvCall): Verdi
   const granted = rights[mode][access];
   const isV2 = "context" in request && request.context?.apiVersion === APIVersion.V2;
   let denial: Denial | undefined;
-  let isReader = false;
-  const mayMeetLocks = access === "read" && mode === "transactional" && !rights.hasGcRole;
+  // Even a lock on a key that the user may write can have a primary key that it may only read.
+  const isReader = mode === "transactional" && !rights.hasGcRole && hasReadOnlyKeys(rights);
   const range = (needed: KeyRange): KeyRange => {
-    if (mayMeetLocks) isReader ||= !covers(rights[mode].write, needed);
     if (!covers(granted, needed)) denial ??= denialOf(rights, access, mode, needed, isV2);
     return needed;
   };
@@ -44,7 +43,8 @@ export function checkKeys(rights: Rights, access: Access, call: TikvCall): Verdi
 
   if (denial !== undefined) {
     if (method === "KvGet" && isProbe(rights, request)) return { ...denial, isExpected: true };
-    const query = method === "KvCheckTxnStatus" ? statusQuery(rights, request) : undefined;
+    const query =
+      method === "KvCheckTxnStatus" ? statusQuery(rights, request, isReader) : undefined;
     return query === undefined ? denial : { type: "allowed", request: query };
   }
   const isRegionWide =
@@ -56,6 +56,9 @@ export function checkKeys(rights: Rights, access: Access, call: TikvCall): Verdi
   if (granted.length === 0) return denialOf(rights, access, mode, EVERYWHERE, isV2);
   return { type: "allowed", request: asReader(rights, { ...request, ranges: onWire(granted) }) };
 }
+
+const hasReadOnlyKeys = ({ transactional: { read, write } }: Rights): boolean =>
+  read.some(({ start, end }, i) => write[i]?.start !== start || write[i].end !== end);
 
 const onWire = (ranges: readonly KeyRange[]): readonly RequestRange[] =>
   ranges.map(({ start, end }) => ({ startKey: start, endKey: end }));
@@ -104,16 +107,21 @@ function reachOf({ method, request }: TikvCall, isV2: boolean): KeyRange | undef
 
 /**
  * A lock within a user's prefix may have its primary outside. The user may then ask for the status
- * of that transaction, but can neither roll it back nor push its commit timestamp.
+ * of that transaction, but can neither roll it back nor push its commit timestamp. A reader hears
+ * that it is alive, until the finisher has resolved the lock that the reader met.
  */
 function statusQuery(
-  { keyspaces }: Rights,
+  rights: Rights,
   request: CheckTxnStatusRequest,
-): CheckTxnStatusRequest | undefined {
-  if (request.rollbackIfNotExist || request.forceSyncCommit) return undefined;
+  isReader: boolean,
+): object | undefined {
+  const { keyspaces } = rights;
+  const waits = isReader && request.context !== undefined;
+  if ((request.rollbackIfNotExist && !waits) || request.forceSyncCommit) return undefined;
   if (!keyspaces.has(undefined) && !keyspaces.has(keyspaceOf("transactional", request.primaryKey)))
     return undefined;
-  return { ...request, currentTs: 0n, callerStartTs: 0n, verifyIsPrimary: true };
+  const query = { ...request, currentTs: 0n, callerStartTs: 0n, verifyIsPrimary: true };
+  return waits ? asReader(rights, query) : query;
 }
 
 function denialOf(

@@ -1,7 +1,7 @@
 /** A store with TLS, permissions and keyspaces finishes expired commits, also for a reader. */
 import { rejects } from "node:assert/strict";
 import * as assert from "uvu/assert";
-import { Key, keyToBytes } from "../../engine/base/bytes.ts";
+import { hex, Key, keyToBytes } from "../../engine/base/bytes.ts";
 import { keyFailure } from "../../client/core/locks/key-errors.ts";
 import { Cluster } from "../../client/core/routing/cluster.ts";
 import { TxnClient } from "../../client/core/txn/txn-client.ts";
@@ -19,13 +19,24 @@ const playground = new SecurePlayground();
 const clock = new MonotonicClock();
 const transports: GrpcTransport[] = [];
 
-async function start(): Promise<readonly [Cluster, Cluster, Cluster]> {
+async function start(): Promise<readonly [Cluster, Cluster, Cluster, Cluster, Cluster]> {
   await playground.start(["--secure", "--keyspace=shop"]);
   await playground.addTenant("erin", "write", "shop", "own/");
   await playground.addTenant("frank", "write", "shop", "peer/");
   await playground.addTenant("grace", "read", "shop", "own/");
+  // These two have only some of the keys of erin's transactions, and not their primary keys.
+  await playground.addTenant("heidi", "read", "shop", "own/z/");
+  await playground.addTenant("ivan", "write", "shop", "own/z/");
+  const grant = { access: "read", keyspace: "shop", prefix: hex(Key("own/")) };
+  await playground.change({ action: "grant", name: "ivan-role", grant });
   await playground.split("shop", ["own/m"]);
-  return [clusterOf("erin"), clusterOf("frank"), clusterOf("grace")];
+  return [
+    clusterOf("erin"),
+    clusterOf("frank"),
+    clusterOf("grace"),
+    clusterOf("heidi"),
+    clusterOf("ivan"),
+  ];
 }
 
 function clusterOf(user: string): Cluster {
@@ -140,19 +151,42 @@ test("once a store has counted a key for the commit, its rollback follows the pr
   }
 });
 
+const DEAD_COMMITS = [
+  ["whole", {}, 3],
+  ["partial", { written: 2 }, 0],
+  ["no primary", { skipped: 1, lockTtl: 300 }, 0],
+  ["two phases", { useAsyncCommit: false }, 0],
+  ["two phases, no primary", { useAsyncCommit: false, skipped: 1 }, 0],
+] as const;
+
 test("a reader gets past the locks of every kind of dead transaction", async () => {
   const [erin, , grace] = await tenants();
   const reader = new TxnClient(grace);
-  for (const [name, commit, count] of [
-    ["whole", {}, 3],
-    ["partial", { written: 2 }, 0],
-    ["no primary", { skipped: 1, lockTtl: 300 }, 0],
-    ["two phases", { useAsyncCommit: false }, 0],
-    ["two phases, no primary", { useAsyncCommit: false, skipped: 1 }, 0],
-  ] as const) {
+  for (const [name, commit, count] of DEAD_COMMITS) {
     const keys = keysOf(`read ${name}`);
     await prewrite(erin, { keys, ...commit });
     assert.is((await reader.batchGet(keys.map(keyToBytes))).length, count, name);
+  }
+});
+
+test("a reader gets past such a lock although it may not read its primary key", async () => {
+  const [erin, , , heidi] = await tenants();
+  const reader = new TxnClient(heidi);
+  for (const [name, commit, count] of DEAD_COMMITS) {
+    const keys = keysOf(`outside ${name}`);
+    await prewrite(erin, { keys, ...commit });
+    assert.is((await reader.get(keyToBytes(keys[2]!))) !== undefined, count > 0, name);
+  }
+});
+
+test("a writer gets past such a lock although it may only read its primary key", async () => {
+  const [erin, , , , ivan] = await tenants();
+  const writer = new TxnClient(ivan);
+  for (const [name, commit, count] of DEAD_COMMITS) {
+    const [read, written] = [keysOf(`mixed read ${name}`), keysOf(`mixed write ${name}`)];
+    for (const keys of [read, written]) await prewrite(erin, { keys, ...commit });
+    assert.is((await writer.get(keyToBytes(read[2]!))) !== undefined, count > 0, name);
+    await writer.put(keyToBytes(written[2]!), "new");
   }
 });
 

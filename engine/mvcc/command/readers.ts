@@ -102,7 +102,7 @@ function alive(
   ttlMs: number,
   maxTs: Timestamp,
 ): CheckTxnStatusResponse {
-  const now = currentTs === MAX_TIMESTAMP ? maxTs : Timestamp(currentTs);
+  const now = currentTs === 0n || currentTs === MAX_TIMESTAMP ? maxTs : Timestamp(currentTs);
   const ageMs = Math.max(0, physicalOf(now) - physicalOf(Timestamp(lockTs)));
   const lockTtl = Math.max(ttlMs, ageMs + GRACE_MS);
   const lockInfo = LockInfo.make({ key, primaryLock: key, lockVersion: lockTs, lockTtl });

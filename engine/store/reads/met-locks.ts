@@ -14,10 +14,13 @@ import type { ReadsTurn } from "./turn.ts";
 /** The transactions of one reply that are handed over. The reader's next attempt meets the rest. */
 const MAX_HANDED_OVER = 64;
 
-export function finishMetLocks(turn: ReadsTurn, reply: TikvReply): void {
+type Turn = Pick<ReadsTurn, "effects" | "timestamps" | "now">;
+
+/** `reply` answers a read or a write of a user who may only read some keys. */
+export function finishMetLocks(turn: Turn, reply: TikvReply): void {
   const nowMs = oracleTimeMs(turn);
   const seen = new Set<bigint>();
-  for (const lock of locksIn(reply)) {
+  for (const lock of locksIn(reply).flatMap(holdersOf)) {
     const isExpired = physicalOf(Timestamp(lock.lockVersion)) + lock.lockTtl <= nowMs;
     if (!isExpired || lock.key === lock.primaryLock || seen.has(lock.lockVersion)) continue;
     turn.effects.push({ type: "finish_commit", lock });
@@ -25,11 +28,13 @@ export function finishMetLocks(turn: ReadsTurn, reply: TikvReply): void {
   }
 }
 
+const holdersOf = (lock: LockInfo): readonly LockInfo[] =>
+  lock.sharedLockInfos.length > 0 ? lock.sharedLockInfos : [lock];
+
 function locksIn({ method, response }: TikvReply): readonly LockInfo[] {
-  if (method === "KvScanLock")
-    return response.locks.flatMap((lock) =>
-      lock.sharedLockInfos.length > 0 ? lock.sharedLockInfos : [lock],
-    );
+  if (method === "KvScanLock") return response.locks;
+  if (method === "KvPrewrite" || method === "KvPessimisticLock" || method === "KvFlush")
+    return response.errors.flatMap(({ locked }) => locked ?? []);
   if (method === "Coprocessor")
     return [response, ...response.batchResponses].flatMap(({ locked }) => locked ?? []);
   // Pairs in batches have no errors.

@@ -18,6 +18,7 @@ import {
   maxTsOf,
 } from "../../mvcc/calls.ts";
 import type { Evaluation } from "../../mvcc/evaluation.ts";
+import { finishMetLocks } from "../reads/met-locks.ts";
 import { protectClient, undecided } from "./protections.ts";
 import type { TikvReply } from "../../protocol/services.ts";
 import { isLeader } from "../../raft/query.ts";
@@ -254,6 +255,7 @@ function evaluateChunk(
   );
   if (evaluation === undefined) return;
   protectClient(turn, evaluation);
+  if (running.call.request.context?.reader !== undefined) finishMetLocks(turn, evaluation.response);
   // The finisher gets the locks of all chunks, because clients repeat a call only a few times.
   if (evaluation.isUndecided === true)
     return onChunkDone(turn, { ...running, isUndecided: true }, evaluation.response, replica);
