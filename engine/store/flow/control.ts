@@ -45,6 +45,7 @@ function usageOf(turn: FlowTurn): Usage {
     levelZero,
     debtBytes,
     memoryBytes: memoryBytes(turn),
+    cachedBytes: turn.tables.usedBytes,
     freeBytes,
     blocked,
   };

@@ -13,6 +13,8 @@ export interface Usage {
   readonly debtBytes: number;
   /** In use for memtables, cached tables, logs and waiting writes. */
   readonly memoryBytes: number;
+  /** The part of that which the block cache takes. It does not shrink when writes are refused. */
+  readonly cachedBytes?: number;
   /** Free disk space, and whether the log is blocked by a lack of it. */
   readonly freeBytes: number;
   readonly blocked: boolean;
@@ -41,6 +43,11 @@ const SLOWEST = 1 / 64;
 
 /** The share of the memory limit that the data leaves to requests. */
 const REQUEST_SHARE = 1 / 8;
+/**
+ * Their greatest share of what the cache leaves, which is the same with a cache of 3/8. A larger
+ * one must leave room for five memtables, and would otherwise stop all writes once it is full.
+ */
+const SHARE_BESIDE_CACHE = 1 / 5;
 
 /** The budget of all requests in a store with this memory limit. */
 export const requestBytesOf = (memoryBytes: number): number =>
@@ -62,7 +69,9 @@ export function decideThrottling(load: Usage, config: ThrottleConfig): Throttlin
 
 /** The decision apart from disk space. */
 function throttlingByBacklog(load: Usage, config: ThrottleConfig): Throttling {
-  if (load.memoryBytes >= config.memoryBytes * (1 - REQUEST_SHARE)) {
+  const limit = config.memoryBytes;
+  const uncached = Math.max(0, limit - (load.cachedBytes ?? 0));
+  if (load.memoryBytes >= limit - Math.min(limit * REQUEST_SHARE, uncached * SHARE_BESIDE_CACHE)) {
     return refusal("memory usage has reached memory-usage-limit", HARD_BACKOFF_MS);
   }
   const fractions = [

@@ -66,6 +66,21 @@ test("each kind of debt, and memory, is named when it is too much", () => {
   }
 });
 
+test("data leaves an eighth of the memory to requests, but a full cache stops no writes", () => {
+  const typeAt = (cached: number, others: number): string => {
+    const cachedBytes = cached * throttle.memoryBytes;
+    const memoryBytes = cachedBytes + others * throttle.memoryBytes;
+    return decideThrottling({ ...idle, cachedBytes, memoryBytes }, throttle).type;
+  };
+  for (const cached of [0, 3 / 8]) assert.is(typeAt(cached, 7 / 8 - cached), "refuse");
+  for (const cached of [0, 3 / 8, 7 / 8, 0.95]) {
+    // The settings demand room for five memtables beside the cache.
+    const memtable = (1 - cached) / 5;
+    assert.is(typeAt(cached, 3.9 * memtable), "open");
+    assert.is(typeAt(cached, 5 * memtable), "refuse");
+  }
+});
+
 test("the reserve is open to what makes room, unless memory is short or flushes are behind", () => {
   const isOpen = (load: object): boolean => {
     const verdict = decideThrottling(
