@@ -6,6 +6,7 @@ import type { Ticket } from "../base/ids.ts";
 
 /** The memory of a large message. It counts as used while any `keep` lacks its `release`. */
 export interface Hold {
+  readonly bytes: number;
   keep(): void;
   release(): void;
 }

@@ -18,14 +18,18 @@ export const BASE_WINDOW_BYTES = 65_535;
 /** What a busy stream gets in advance, so that a distant client need not wait for each message. */
 export const WIDE_WINDOW_BYTES: number = 1 << 20;
 
-/** The shares of the budget. The first four are for messages, and the others for windows. */
+/** The shares of the budget. The first six are for messages, and the others for windows. */
 const SHARES = {
   /** A larger message counts as this much, so that it can be granted at all. */
   oneMessage: 3 / 8,
   granted: 4 / 8,
   /** Above this, new data is refused. */
   short: 5 / 8,
+  /** Unless complete messages take no more than this: those in transit must not refuse them all. */
+  working: 1 / 8,
   overdue: 6 / 8,
+  /** Granted messages that have not arrived leave some of that to those that need no grant. */
+  inTransit: 11 / 16,
   wideWindows: 1 / 16,
   /** The base windows of incomplete messages. Those that wait leave some for the small ones. */
   waitingWindows: 5 / 32,
@@ -80,6 +84,8 @@ export class RequestMemory {
   readonly #arrivals = new Map<Sender, Arrival>();
   readonly #waiting = new Map<Sender, Arrival>();
   #messageBytes = 0;
+  /** The part of those that is granted and has not arrived. */
+  #transitBytes = 0;
   #windowBytes = 0;
   #wideBytes = 0;
   #hasRefused = false;
@@ -94,8 +100,14 @@ export class RequestMemory {
     return this.#messageBytes + this.#windowBytes + this.#wideBytes;
   }
 
-  /** Whether requests that bring new data must be refused. */
-  get isShort(): boolean {
+  /** Whether the new data of a message that has just arrived must be refused. */
+  lacksRoomFor(hold: Hold | undefined): boolean {
+    if (!this.#isShort) return false;
+    const isBusy = this.#excess(0, SHARES.working) > this.#transitBytes + (hold?.bytes ?? 0);
+    return isBusy || this.#excess(0, SHARES.overdue) > 0;
+  }
+
+  get #isShort(): boolean {
     return this.#excess(0, SHARES.short) > 0;
   }
 
@@ -125,8 +137,8 @@ export class RequestMemory {
       // A batch of small requests can exceed a narrow window, and must not queue behind large ones.
       const mayPass = length <= WIDE_WINDOW_BYTES;
       const share = mayPass ? SHARES.overdue : SHARES.granted;
-      if ((mayPass || this.#waiting.size === 0) && this.#excess(length, share) <= 0)
-        return this.#grant(sender, arrival);
+      const fits = this.#excess(length, share) <= 0 && this.#mayTravel(length);
+      if (fits && (mayPass || this.#waiting.size === 0)) return this.#grant(sender, arrival);
       this.#waiting.set(sender, arrival);
     }
     const share = state === "waiting" ? SHARES.waitingWindows : SHARES.baseWindows;
@@ -141,7 +153,9 @@ export class RequestMemory {
     this.#arrivals.delete(sender);
     this.#waiting.delete(sender);
     this.#windowBytes -= arrival.windowBytes;
-    this.#count(arrival.state === "granted" ? -this.#chargeOf(arrival.length) : 0);
+    const granted = arrival.state === "granted" ? this.#chargeOf(arrival.length) : 0;
+    this.#transitBytes -= granted;
+    this.#count(-granted);
   }
 
   /** Counts a complete message whenever anything keeps it. */
@@ -149,6 +163,7 @@ export class RequestMemory {
     const bytes = this.#chargeOf(length);
     let keepers = 0;
     return {
+      bytes,
       keep: () => {
         if (keepers++ === 0) this.#count(bytes);
       },
@@ -160,7 +175,7 @@ export class RequestMemory {
 
   /** Every `TICK_MS`. */
   tick(): void {
-    const isWanted = this.#waiting.size > 0 || this.#hasRefused || this.isShort;
+    const isWanted = this.#waiting.size > 0 || this.#hasRefused || this.#isShort;
     this.#hasRefused = false;
     for (const [sender, arrival] of this.#arrivals) {
       arrival.ticks += 1;
@@ -181,6 +196,7 @@ export class RequestMemory {
     for (const [sender, arrival] of this.#waiting) {
       if (arrival.ticks <= OVERDUE_TICKS) break;
       if (!sender.isStream) continue;
+      if (!this.#mayTravel(arrival.length)) return;
       const excess = this.#excess(arrival.length, SHARES.overdue);
       if (excess > 0) this.#queued?.refuseWrites(excess);
       if (this.#excess(arrival.length, SHARES.overdue) > 0) return;
@@ -196,6 +212,7 @@ export class RequestMemory {
     this.#waiting.delete(sender);
     this.#windowBytes -= arrival.windowBytes;
     this.#messageBytes += this.#chargeOf(arrival.length);
+    this.#transitBytes += this.#chargeOf(arrival.length);
     Object.assign(arrival, { state: "granted", windowBytes: 0, ticks: 0 });
     sender.granted();
   }
@@ -212,6 +229,10 @@ export class RequestMemory {
     if (bytes > 0 || this.#waiting.size === 0 || this.#isGrantDue) return;
     this.#isGrantDue = true;
     inMicrotask(() => this.#grantWaiting());
+  }
+
+  #mayTravel(length: number): boolean {
+    return this.#transitBytes + this.#chargeOf(length) <= this.limitBytes * SHARES.inTransit;
   }
 
   #chargeOf(length: number): number {

@@ -19,7 +19,7 @@ export function budgetOf(
     overheadBytes: () => ENTRY_BYTES * admission.waiting.count,
     refuseWrites: (bytes) => admission.refuseWrites(bytes),
   });
-  admission.lacksMemory = () => requestMemory.isShort;
+  admission.lacksMemory = (hold) => requestMemory.lacksRoomFor(hold);
   return {
     requestMemory,
     busyReply({ method, traits }) {

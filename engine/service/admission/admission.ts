@@ -14,7 +14,7 @@ import { DEFAULT_ADMISSION } from "../../store/defaults.ts";
 import { requestBytesOf } from "../../store/flow/throttle.ts";
 import type { ReadBacklog } from "../../store/reads/state.ts";
 import type { AdmissionConfig } from "../../store/types.ts";
-import type { Timers } from "../ports.ts";
+import type { Hold, Timers } from "../ports.ts";
 import { BulkPacing } from "./bulk-pacing.ts";
 import { CallerProbes } from "./caller-probes.ts";
 import type { Entry } from "./entry.ts";
@@ -68,7 +68,7 @@ export interface AdmissionStatistics {
 export class Admission {
   readonly waiting: WaitingWrites = new WaitingWrites();
   /** Whether the messages of all requests fill their budget. A server with a network sets it. */
-  lacksMemory: (() => boolean) | undefined;
+  lacksMemory: ((arrived: Hold | undefined) => boolean) | undefined;
   readonly #ports: AdmissionPorts;
   readonly #config: AdmissionConfig;
   readonly #budget: TurnBudget;
@@ -135,7 +135,8 @@ export class Admission {
   admit(entry: Entry): void {
     const { flow } = entry;
     const { kind, work } = entry.cost;
-    if (entry.addsMemory && this.lacksMemory?.() === true) return this.#refuseAsFull(entry);
+    if (entry.addsMemory && this.lacksMemory?.(entry.hold) === true)
+      return this.#refuseAsFull(entry);
     if (hasBegun(kind) && work < LARGE_WORK && entry.owner.hasRoomFor(entry)) {
       // Finishing what it began before the queue formed must not keep a flow out for long.
       if (flow.used < this.#virtualTime + this.#credit) this.#charge(flow, work);

@@ -56,7 +56,7 @@ class Client implements Sender {
     this.hold = memory.holdOf(this.length);
     this.hold.keep();
     this.state = "kept";
-    if (memory.isShort) this.leave(memory);
+    if (memory.lacksRoomFor(this.hold)) this.leave(memory);
   }
 
   leave(memory: RequestMemory): void {
@@ -160,6 +160,33 @@ test("a stream waits for a second at most, because queued writes make room for i
   const [unary, stream] = [false, true].map((isStream) => new Client(memory, 20 * MIB, isStream));
   pass(memory, 2);
   assert.equal([unary!.state, stream!.state, holders.length], ["waiting", "sending", 7]);
+});
+
+test("a store that is faster than its network accepts each write, however many are in transit", async () => {
+  for (const [length, isStream] of [
+    [MIB, false],
+    [4 * MIB, true],
+    [12 * MIB, true],
+  ] as const) {
+    const memory = new RequestMemory(LIMIT);
+    const clients = Array.from({ length: 100 }, () => new Client(memory, length, isStream));
+    pass(memory, 2);
+    for (let i = 0; i < 200; i++) {
+      const [next] = clients.splice(
+        clients.findIndex(({ state }) => state === "sending"),
+        1,
+      );
+      next!.complete(memory);
+      assert.is(next!.state, "kept", `write ${i} of ${length} bytes`);
+      next!.leave(memory);
+      clients.push(new Client(memory, length, isStream));
+      await Promise.resolve();
+      const small = new Client(memory, 10 * KIB);
+      small.complete(memory);
+      assert.is(small.state, "kept");
+      small.leave(memory);
+    }
+  }
 });
 
 test.run();
