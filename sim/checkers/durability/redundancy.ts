@@ -33,6 +33,10 @@ export function watchRedundancy(world: World): void {
       wanted = Math.min(wanted, catalog.maxPeerCount || config.maxReplicas, ...counts);
     }
     hasPlacement = true;
+    const knownVoters = (region: number): number => {
+      const info = before.leadership && byId(before.leadership.registry, region);
+      return info === undefined ? Infinity : arrangementOf(info).voters.length;
+    };
     for (const input of inputs) {
       if (input.type !== "admin") continue;
       const { order } = input;
@@ -43,10 +47,9 @@ export function watchRedundancy(world: World): void {
         if (request.type === "transfer-region") allow(region, request.voters.length);
         else if (request.type === "remove-peer") allow(region, votersOf(region) - 1);
         // The source takes the target's peers as PD last heard of them.
-        else if (request.type === "merge-region") {
-          const target = before.leadership && byId(before.leadership.registry, request.target);
-          if (target !== undefined) allow(region, arrangementOf(target).voters.length);
-        }
+        else if (request.type === "merge-region") allow(region, knownVoters(request.target));
+        // The move of an only voter passes through two.
+        else if (request.type === "transfer-peer" && knownVoters(region) === 1) allow(region, 1);
       }
     }
   });

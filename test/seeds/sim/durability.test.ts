@@ -1,3 +1,5 @@
+import { setImmediate as drain } from "node:timers/promises";
+import { build } from "../../../sim/build.ts";
 import { Key } from "../../../engine/base/bytes.ts";
 import { tableFile } from "../../../engine/storage/table/file.ts";
 import {
@@ -12,7 +14,7 @@ import { skipsOf } from "../../../sim/checkers/verdict.ts";
 import { withheldFaults } from "../../../sim/cluster/fault-limits.ts";
 import { skipsText, withheldText } from "../../../sim/frontends/batch/coverage.ts";
 import { pollUntil, runUntil } from "../../../sim/kernel/loop.ts";
-import { emit } from "../../../sim/kernel/run-state.ts";
+import { emit, on } from "../../../sim/kernel/run-state.ts";
 import { drawLeftOut } from "../../../sim/liveness/core.ts";
 import { rearrange } from "../../../sim/workloads/operators.ts";
 import * as assert from "uvu/assert";
@@ -23,7 +25,7 @@ import { injectFault } from "../../../sim/faults/fault-event.ts";
 import { crash, startLater, loseDisk } from "../../../sim/kernel/machines/process.ts";
 import { heal } from "../../../sim/liveness/phase.ts";
 import { suite } from "../../harness.ts";
-import { called, running, THREE, violation } from "../../rig/sim/running.ts";
+import { called, QUICK, running, THREE, violation } from "../../rig/sim/running.ts";
 import { orderLeader } from "../../../sim/cluster/admin.ts";
 import { damagedReplicas, wasDamagedSince } from "../../../sim/cluster/injected-damage.ts";
 import { REPLICA_DETACHED } from "../../../sim/kernel/events.ts";
@@ -185,6 +187,29 @@ test("a region may go below three voters only on an operator's order", async () 
     emit(world, MEMBERS_CHANGED, { ...group, configuration }, before);
     assert.is(world.checks.violation?.check, isOrdered ? undefined : "redundancy");
   }
+});
+
+test("the first region's only voter may be moved, which passes through two voters", async () => {
+  const { world } = build(THREE, "1", drain, QUICK);
+  for (const machine of world.servers) startLater(world, machine, 1000);
+  const counts: number[] = [];
+  on(world, MEMBERS_CHANGED, (_, { group, configuration }) => {
+    if (group !== 0) counts.push(configuration.voters.length);
+  });
+  const first = () =>
+    world.stores.flatMap(replicasOf).find(({ region }) => region.peers[0])?.region;
+  // PD refuses until it knows the region and the stores, and the target must have no learner yet.
+  while (!counts.includes(2) && world.timeUs < 5_000_000) {
+    const region = first();
+    for (const { id: to } of region ? world.stores : []) {
+      const request = { type: "transfer-peer", from: region!.peers[0]!.storeId, to } as const;
+      orderLeader(world, { type: "add_operator", region: region!.id, request });
+    }
+    await runUntil(world, world.timeUs + 5000);
+  }
+  await runUntil(world, world.timeUs + 3_000_000);
+  assert.match(counts.join(""), "21");
+  assert.is(violation(world), "none");
 });
 
 test("a leader may skip the quorum only for a split that was applied in an earlier term", async () => {
