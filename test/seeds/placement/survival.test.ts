@@ -152,9 +152,12 @@ function lossesOf(
   zones: string,
   voters: readonly number[],
   change: Change | ((stores: readonly Store[]) => Change),
-  { rule = ZONED, down = [] }: { rule?: Rule; down?: readonly number[] } = {},
+  {
+    rule = ZONED,
+    down = [],
+    stores = storesIn(zones),
+  }: { rule?: Rule; down?: readonly number[]; stores?: readonly Store[] } = {},
 ): string {
-  const stores = storesIn(zones);
   const regions = [{ region: Region.make({ id: 1, ...on(...voters) }), isReported: true }];
   const none = { members: [], room: new Map(), sizes: new Map() };
   const layout: Layout = { stores, rules: setOf(rule), regions, ...none };
@@ -225,6 +228,24 @@ test("rules and labels need consent if they give up a zone, but not if it was lo
     lossesOf("abc ", [1, 2, 3], labels("abca")),
   ])
     is(harmless, "");
+});
+
+test("a label that is no location needs consent only if it moves a replica", () => {
+  const withDisks = (...disks: readonly string[]): Store[] =>
+    storesIn("abca").map((store, i) => ({
+      ...store,
+      labels: [...store.labels, ...labelsOf({ disk: disks[i] ?? "" })],
+    }));
+  const constraints = [{ key: "disk", op: "notIn", values: ["hdd"] }] as const;
+  const rule = { ...ZONED, locationLabels: [], constraints };
+  const asks = (stores: readonly Store[], after: readonly Store[]): boolean => {
+    const change: Change = { type: "set_rules", rules: setOf(rule), stores: after };
+    return lossesOf("abca", [1, 2, 3], change, { rule, stores }) !== "";
+  };
+  is(asks(withDisks("ssd"), withDisks("nvme")), false);
+  is(asks(withDisks("ssd"), withDisks()), false);
+  is(asks(withDisks("", "ssd"), withDisks("", "hdd")), true);
+  is(asks(withDisks(), withDisks("", "hdd")), true);
 });
 
 test.run();

@@ -35,7 +35,8 @@ export function survivalLosses(change: Change, layout: Layout, evidence: Evidenc
   // A level stays at stake even if no rule names its label any more.
   const locating = [...rules.rules, ...layout.rules.rules];
   // A label that is added only tells where its store has been all along.
-  const known = keepsLabels(layout.stores, labelled) ? labelled : layout.stores;
+  const known = keepsPlaces(layout.stores, labelled, locating) ? labelled : layout.stores;
+  const leaving = [...removed, ...rematched(layout.stores, labelled, locating)];
   const [earlier, named] = [levelsOf(known, locating), levelsOf(layout.stores, layout.rules.rules)];
   const subranges = subrangesOf(layout.regions, locating);
   return levelsOf(labelled, locating).flatMap((level) => {
@@ -57,7 +58,7 @@ export function survivalLosses(change: Change, layout: Layout, evidence: Evidenc
       const mustMove =
         demandOf(before) !== demandOf(after) ||
         known !== labelled ||
-        peers.some(({ storeId }) => removed.includes(storeId));
+        peers.some(({ storeId }) => leaving.includes(storeId));
       if (forecastBefore(before, voters) === undefined || (isYes && mustMove)) lost.set(one, worst);
     }
     if (lost.size === 0) return [];
@@ -70,12 +71,28 @@ export function survivalLosses(change: Change, layout: Layout, evidence: Evidenc
   });
 }
 
-const keepsLabels = (before: readonly Store[], after: readonly Store[]): boolean => {
+type Stores = readonly Store[];
+
+function keepsPlaces(before: Stores, after: Stores, rules: readonly Rule[]): boolean {
+  const keys = levelsOf(before, rules).flatMap(({ path }) => path);
   const labelsById = new Map(after.map(({ id, labels }) => [id, labels]));
   return before.every(({ id, labels }) =>
-    labels.every(({ key, value }) => labelValue(labelsById.get(id) ?? [], key) === value),
+    keys.every((key) =>
+      ["", labelValue(labelsById.get(id) ?? [], key)].includes(labelValue(labels, key)),
+    ),
   );
-};
+}
+
+/** The stores that match other rules with their new labels. */
+function rematched(before: Stores, after: Stores, rules: readonly Rule[]): readonly number[] {
+  const labelsById = new Map(before.map(({ id, labels }) => [id, labels]));
+  return after.flatMap(({ id, labels }) => {
+    const old = labelsById.get(id) ?? labels;
+    const differs = ({ constraints }: Rule): boolean =>
+      matchesConstraints(old, constraints) !== matchesConstraints(labels, constraints);
+    return old !== labels && rules.some(differs) ? id : [];
+  });
+}
 
 /** Each region with its start, and again with each border of a rule that will split it. */
 function subrangesOf(
