@@ -10,14 +10,14 @@ const ENOUGH = 20;
 
 /**
  * Counts the operations that return, and also the replies that clients get, because an operation
- * may catch its errors.
+ * may catch its errors, or outlast the run.
  */
 export class Answers {
-  readonly operations = { begun: 0, returned: 0 };
+  readonly operations = { begun: 0, ended: 0, returned: 0 };
   readonly #calls = { store: { begun: 0, returned: 0 }, placement: { begun: 0, returned: 0 } };
 
   watch(world: World): void {
-    const countsOf = ({ from, to }: Call): Answers["operations"] | undefined =>
+    const countsOf = ({ from, to }: Call): { begun: number; returned: number } | undefined =>
       isClient(nameOf(world, from)) ? this.#calls[to.kind] : undefined;
     on(world, PACKET_SENT, (_world, _packet, _copies, carried) => {
       const counts = carried.type === "request" && "call" in carried && countsOf(carried.call);
@@ -32,9 +32,10 @@ export class Answers {
   }
 
   get areTooFew(): boolean {
-    const { begun, returned } = this.operations;
+    const { begun, ended, returned } = this.operations;
     const { store, placement } = this.#calls;
     const calls = store.begun > 0 ? store : placement;
-    return returned < Math.min(ENOUGH, begun / 10) || (calls.begun > 0 && calls.returned === 0);
+    const judged = calls.returned >= ENOUGH ? ended : begun;
+    return returned < Math.min(ENOUGH, judged / 10) || (calls.begun > 0 && calls.returned === 0);
   }
 }

@@ -219,6 +219,7 @@ export class ProgramDriver implements WorkloadDriver {
       run({ ...context, random: () => random(), below: (count) => Math.floor(random() * count) }),
     );
     countOutcome(this.#world, process.name, name, result.ok ? "ok" : outcomeOf(result.error));
+    this.#answers.operations.ended += 1;
     if (result.ok) this.#answers.operations.returned += 1;
     if (result.ok || isExpected(result.error)) return;
     this.#fail("workload", process.name, `operation ${name} threw`, result.error);

@@ -212,4 +212,15 @@ test("own operations without answers stall a scenario and fail a deployment, als
   }
 });
 
+test("an operation that outlasts the duration does not stall a deployment while it gets answers", async () => {
+  const { progress, violation } = await run(`export default {
+    cluster: { stores: 1, members: 1, regions: 1 },
+    duration: "1s",
+    workload: { clients: 1, operations: { async session({ txn, sleep }) {
+      for (let i = 0; i < 40; i++) await txn.put("k", "v").then(() => sleep(30));
+    } } },
+  }`);
+  assert.equal([progress.stalled, violation?.check], [false, undefined]);
+});
+
 test.run();
