@@ -68,6 +68,8 @@ const FEATURES = {
   oldest_client: 13,
   /** PD's catalog keeps the leader priorities of its members. */
   leader_priorities: 14,
+  /** Every leader of PD obeys a stored `strictly-match-label`. */
+  strict_labels: 14,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

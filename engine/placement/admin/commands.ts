@@ -124,10 +124,15 @@ function temporaryProblem({ policy }: Catalog, change: PolicyChange): string | u
   return hidden && `${hidden} has a temporary value: remove it first, with ttlSecond=0`;
 }
 
-const levelProblem = ({ level }: Catalog, { type }: PolicyChange): string | undefined =>
-  type === "set_leader_priority" && !allows(level, "leader_priorities")
-    ? `leader priorities need feature level 14, and the cluster has ${level}: upgrade all nodes`
+function levelProblem({ level }: Catalog, change: PolicyChange): string | undefined {
+  const need = `feature level 14, and the cluster has ${level}: upgrade all nodes`;
+  if (change.type === "set_leader_priority" && !allows(level, "leader_priorities"))
+    return `leader priorities need ${need}`;
+  const isStrict = change.type === "set_settings" && change.settings["strictly-match-label"];
+  return isStrict && !allows(level, "strict_labels")
+    ? `strictly-match-label needs ${need}`
     : undefined;
+}
 
 function pendingGrowth(turn: Turn): Growth {
   const total = { policy: 0, stores: 0 };

@@ -31,4 +31,25 @@ test("strictly-match-label refuses only a new store, and ignores the labels of n
   assert.is(put(4, [], 1), "", "a store that has served, and that the catalog has lost");
 });
 
+test("strictly-match-label is turned on only at a level whose every leader obeys it", () => {
+  const problemAt = (maxLevel: number, isStrict: boolean): string => {
+    const cluster = new Cluster(1, 1, { maxLevel });
+    const store = Store.make({
+      id: 1,
+      address: "h:1",
+      version: "8.5.0",
+      gitHash: buildTag(maxLevel),
+    });
+    const region = Region.make({ id: 50, peers: [Peer.make({ id: 51, storeId: 1 })] });
+    cluster.call("Bootstrap", { store, region });
+    cluster.run(2000);
+    const settings = { "strictly-match-label": isStrict };
+    const changes = [{ type: "set_settings", settings }] as const;
+    const answer = cluster.order(cluster.leader(), { type: "change_policy", changes });
+    return answer.type === "admin_done" ? answer.message : answer.type;
+  };
+  assert.match(problemAt(13, true), "needs feature level 14, and the cluster has 13");
+  assert.equal([problemAt(13, false), problemAt(14, true)], ["", ""]);
+});
+
 test.run();
