@@ -90,7 +90,9 @@ export async function transferLeader(name: string | undefined, flags: OperateFla
     : submit(flags, `member ${name} leads`, "POST", `leader/transfer/${segment(name)}`));
   const targets = members.filter((one) => (name === undefined ? !one.leader : one.name === name));
   const reached = Math.max(...targets.map(({ priority = 0 }) => priority));
-  const higher = members.find(({ priority = 0, reachable }) => reachable && priority > reached);
+  const [higher] = members
+    .filter(({ priority = 0, reachable }) => reachable && priority > reached)
+    .sort((a, b) => (b.priority ?? 0) - (a.priority ?? 0));
   if (higher !== undefined)
     note(
       flags,

@@ -108,6 +108,11 @@ test("an empty member waits until the old one is removed, and then serves again"
     await nodes.get("pd1")?.stop();
     await start("pd1");
     await ctl.says("may-stop pd2 --wait 1m", /^0 /);
+
+    await ctl.says("member leader-priority pd3 5", /^0 /);
+    await eventually("pd3 leads", async () => /\npd3 .* leader +5\n/.test(await ctl("members")));
+    await ctl.says("member leader-priority pd1 -1", /^0 /);
+    await ctl.says("member transfer-leader pd1", /^0 .*member pd3 has a higher leader priority/s);
   } finally {
     for (const node of nodes.values()) await node.stop();
     rmSync(directory, { recursive: true });
