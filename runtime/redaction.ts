@@ -44,7 +44,7 @@ function digestOf(text: string): string {
   return `#${createHmac("sha256", SECRET).update(text).digest("hex").slice(0, 8)}`;
 }
 
-function upToFirstKey(text: string): string {
+export function upToFirstKey(text: string): string {
   const at = text.search(KEY_IN_TEXT);
   return at < 0 ? text : text.slice(0, at) + digestOf(text.slice(at));
 }

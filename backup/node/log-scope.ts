@@ -23,6 +23,7 @@ import {
   writeClusterFile,
 } from "./cluster-file.ts";
 import { isSameRestore, lacksOfParts, openDimensions, recordedLacks, withLacks } from "./lacks.ts";
+import { upToFirstKey } from "../../runtime/redaction.ts";
 import { notInBackup } from "./warnings.ts";
 
 /** Well below the 10 s after which stores end the subscriptions of a feed that is not read. */
@@ -103,7 +104,7 @@ export class ScopeWatch {
     try {
       await this.#search();
     } catch (error) {
-      const problem = `cannot search for data that the log lacks: ${problemOf(error)}`;
+      const problem = `cannot search for data that the log lacks: ${upToFirstKey(problemOf(error))}`;
       if (!this.#run.stop.aborted && problem !== this.#problem) this.#sources.warn(problem);
       this.#problem = problem;
       // The duration of an outage says nothing about the cost of a search.

@@ -25,7 +25,7 @@ export interface Point {
   readonly inexact: readonly string[];
 }
 
-const CAUSES: Readonly<Record<Gap["cause"], string>> = {
+export const GAP_CAUSES: Readonly<Record<Gap["cause"], string>> = {
   ingestion: "an import",
   range_deletion: "a range deletion",
   expired: "garbage collection past the end of the log",
@@ -34,7 +34,7 @@ const CAUSES: Readonly<Record<Gap["cause"], string>> = {
 };
 
 export const describeGap = ({ start, end, cause, after }: Omit<Gap, "files">): string =>
-  `the keys from ${quoted(start)} to ${end === "" ? "the last" : quoted(end)} are inexact after ${describeTimestamp(after)}, because of ${CAUSES[cause]}`;
+  `the keys from ${quoted(start)} to ${end === "" ? "the last" : quoted(end)} are inexact after ${describeTimestamp(after)}, because of ${GAP_CAUSES[cause]}`;
 
 /** Gives `work` the backup as of a time. Its chain has temporary files, which end with `work`. */
 export async function withPoint<T>(

@@ -5,11 +5,13 @@ import type { BackupRequest } from "../../backup/core/plan.ts";
 import type { CheckedLog } from "../../backup/core/point-in-time.ts";
 import type { Run } from "../../backup/core/ports.ts";
 import { type ScopeSources, ScopeWatch } from "../../backup/node/log-scope.ts";
-import { describeGap } from "../../backup/node/point.ts";
+import { describeGap, GAP_CAUSES } from "../../backup/node/point.ts";
 import { describeTimestamp, timeOf } from "../../backup/node/times.ts";
 import { clockWarnings } from "../../backup/node/warnings.ts";
 import { printableJson } from "../../runtime/printable.ts";
+import { upToFirstKey } from "../../runtime/redaction.ts";
 import type { Address } from "../../runtime/network/address.ts";
+import type { Lack } from "../../backup/node/cluster-file.ts";
 import { type AcceptingFlags, failIfLacking, unaccepted } from "./completeness.ts";
 import type { LogReport } from "./log-metrics.ts";
 import { formatSize, plural, warn } from "../common/progress.ts";
@@ -30,17 +32,26 @@ const UNMARKED =
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
-/** Follows until the run is stopped. The lag is reported by a timer, so also during a stall. */
+const withoutExample = (lack: string): string => lack.replace(/, such as .*/s, "");
+
+/**
+ * Follows until the run is stopped. The lag is reported by a timer, so also during a stall. The
+ * output is a service's log, so it has no keys: `--verify-only` shows them.
+ */
 export async function follow(
   run: Run,
   request: BackupRequest & { readonly mark: bigint },
   flags: FollowFlags,
   sources: Omit<ScopeSources, "warn">,
 ): Promise<void> {
-  const scopes = new ScopeWatch(run, request.directory, { ...sources, warn });
-  const lacking = (): string[] => {
+  const scopes = new ScopeWatch(run, request.directory, {
+    ...sources,
+    warn: (text) => warn(withoutExample(text)),
+  });
+  const lacking = (): Lack[] => {
     const { found } = scopes;
-    return found ? unaccepted(found.backup, found.lacks, flags).map(({ text }) => text) : [];
+    const lacks = found ? unaccepted(found.backup, found.lacks, flags) : [];
+    return lacks.map((lack) => ({ ...lack, text: withoutExample(lack.text) }));
   };
   let latest: { readonly status: LogStatus; readonly atMs: number } | undefined;
   let wasAhead = false;
@@ -50,7 +61,7 @@ export async function follow(
       ...latest.status,
       lagMs: Math.round(latest.status.lagMs + performance.now() - latest.atMs),
       wallLagMs: Date.now() - physicalOf(latest.status.timestamp),
-      ...(lacking().length > 0 && { lacks: lacking() }),
+      ...(lacking().length > 0 && { lacks: lacking().map(({ text }) => text) }),
     };
   const report = (isLast: boolean): void => {
     const status = current();
@@ -91,12 +102,15 @@ export async function follow(
         if (!wasAhead) warnings.forEach(warn);
         wasAhead ||= warnings.length > 0;
       },
-      onGap: (gap) => warn(`${describeGap(gap)}, until they have been read again`),
+      onGap: ({ cause, after }) =>
+        warn(
+          `some keys are inexact after ${describeTimestamp(after)}, because of ${GAP_CAUSES[cause]}, until they have been read again`,
+        ),
       onUnmarked() {
         if (!wasUnmarked) warn(UNMARKED);
         wasUnmarked = true;
       },
-      onRetry: (problem) => warn(`${problem}; trying again`),
+      onRetry: (problem) => warn(`${upToFirstKey(problem)}; trying again`),
     });
   } finally {
     clearInterval(timer);
@@ -107,8 +121,7 @@ export async function follow(
   }
   report(true);
   const { found } = scopes;
-  if (found !== undefined)
-    failIfLacking(found.backup, unaccepted(found.backup, found.lacks, flags), flags);
+  if (found !== undefined) failIfLacking(found.backup, lacking(), flags);
 }
 
 /** Returns the summary that `--json` prints. */

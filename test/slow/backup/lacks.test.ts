@@ -89,7 +89,7 @@ test("a log goes on when raw keys appear, and says so in its status", async () =
     await write(pd, "txn", "log/later");
   };
   const lack = /is incomplete, because it lacks raw keys, such as "log\/raw"/;
-  assert.match(await followPast(pd, "log", both), lack);
+  assert.match(await followPast(pd, "log", both), "because it lacks raw keys. The rest");
   assert.match(await messageOf(backUp(pd, "log", { verifyOnly: true })), lack);
   assert.match(await backUp(pd, "log", { verifyOnly: true, allowIncomplete: true }), "log up to");
   assert.is(await followPast(pd, "log", () => Promise.resolve(), { transactional: true }), "");
@@ -117,8 +117,12 @@ test("--replace of a prefix asks for no raw keys, unless a flag names them", asy
 
 test("later etcd keys count where a restore would include them", async () => {
   const put = (access: PdAccess): Promise<void> => access.put(Key("/app/a"), Buffer.from("1"));
-  const lack = 'the changes of etcd keys after the snapshot, such as "/app/a"';
-  assert.match(await followPast(pd, "log", put, { transactional: true }), lack);
+  const lack = "the changes of etcd keys after the snapshot";
+  assert.match(await followPast(pd, "log", put, { transactional: true }), `${lack}. The rest`);
+  assert.match(
+    await messageOf(backUp(pd, "log", { verifyOnly: true, transactional: true })),
+    `${lack}, such as "/app/a"`,
+  );
   assert.match(await messageOf(restoreInto(pd, "log", { transactional: true })), "--no-placement");
   assert.match(await copy("log", { transactional: true }), "restored 2 keys");
 });
