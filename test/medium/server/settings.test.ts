@@ -117,7 +117,7 @@ const rowsOf = (section: string): readonly (readonly [keys: readonly string[], s
 /** What stands as code in the column of defaults, as a line of the file. */
 const lineOf = (key: string, kind: string, said: string): string => {
   const text = said.slice(1, -1);
-  return `${key} = ${/^(count|flag|ratio|redaction)$/.test(kind) ? text : JSON.stringify(text)}`;
+  return `${key} = ${/^(count|flag|ratio)$/.test(kind) ? text : JSON.stringify(text)}`;
 };
 
 const PERMISSIONS_MODE = "security.permissions.mode";
