@@ -16,6 +16,11 @@ interface Put {
   readonly recognised: readonly Recognised[];
 }
 
+interface UnknownPart {
+  readonly field: Path;
+  readonly place: string;
+}
+
 /** For each read, its last put, and the put that this one replaces in case it does not commit. */
 const puts = new WeakMap<Source, readonly Put[]>();
 
@@ -77,16 +82,26 @@ function changedField(read: SchemaRead, now: SchemaRead): Path | undefined {
   const [name] = unknownNames(now);
   if (name !== undefined && unknownId(read) !== unknownId(now)) return [name];
   const [before, after] = [unknownParts(read), unknownParts(now)];
-  if (before.keys().every((id) => after.has(id))) return undefined;
-  return after.entries().find(([id]) => !before.has(id))?.[1];
+  const added = [...after].flatMap(([id, part]) => (before.has(id) ? [] : part));
+  if (added.length === 0 || before.keys().some((id) => !after.has(id))) return added[0]?.field;
+  const bare = objectsIn(read).filter(([, one]) => unknownNames(one).length === 0);
+  const places = new Set(bare.map(([path, one]) => placeOf(path, one)));
+  return added.find(({ place }) => places.has(place))?.field;
 }
 
-/** By the unknown fields of each object that has some, the path of the first. */
-function unknownParts(record: SchemaRead): Map<string, Path> {
-  const parts = new Map<string, Path>();
+/** An object in a list has no lasting position, so its known fields tell which it is. */
+function placeOf(path: Path, { value }: SchemaRead): string {
+  const names = path.filter((step) => typeof step === "string");
+  return contentId(names.length === path.length ? [names] : [names, value]);
+}
+
+/** By the unknown fields of each object that has some, the path of the first, and its place. */
+function unknownParts(record: SchemaRead): Map<string, UnknownPart> {
+  const parts = new Map<string, UnknownPart>();
   for (const [path, read] of objectsIn(record)) {
     const [name] = unknownNames(read);
-    if (name !== undefined) parts.set(unknownId(read), [...path, name]);
+    if (name !== undefined)
+      parts.set(unknownId(read), { field: [...path, name], place: placeOf(path, read) });
   }
   return parts;
 }

@@ -114,10 +114,15 @@ test("a value that is put again and again gets the newest fields, also if a put 
 test("a record that is written back neither gets nor erases the inner fields of a later one", () =>
   withClient(async (client) => {
     const [older, newer] = releases(person.extend({ login: z.object({ by: z.string() }) }));
-    for (const by of ["password", "key"]) {
-      await newer.put(client, [1], { name: "Ada", login: { by: "password", hash: "of Ada" } });
+    const logins = [{ by: "password", hash: "of Ada" }, { by: "password" }];
+    for (const [login, by] of logins.flatMap((one) => [
+      [one, "password"],
+      [one, "key"],
+    ])) {
+      await newer.delete(client, [1]);
+      await newer.put(client, [1], { name: "Ada", plan: "free", login });
       const read = await older.get(client, [1]);
-      const next = { name: "Bob", login: { by, hash: "of Bob" } };
+      const next = { name: "Bob", plan: "free", login: { by, hash: "of Bob" } };
       await newer.delete(client, [1]);
       await newer.put(client, [1], next);
       await rejects(older.put(client, [1], read), /may have another record.*"login.hash"/);
