@@ -19,6 +19,8 @@ export function watchRedundancy(world: World): void {
   let wanted = world.knobs.replicas;
   /** The same by region, for the orders that name one. */
   const ordered = new Map<number, number>();
+  /** The move of an only voter passes through two. That can no longer be once there are three. */
+  const movedAlone = new Set<number>();
   const removedMembers = new Set<number>();
   const allow = (region: number, voters: number): void =>
     void ordered.set(region, Math.min(voters, ordered.get(region) ?? voters));
@@ -33,9 +35,9 @@ export function watchRedundancy(world: World): void {
       wanted = Math.min(wanted, catalog.maxPeerCount || config.maxReplicas, ...counts);
     }
     hasPlacement = true;
-    const knownVoters = (region: number): number => {
+    const knownVoters = (region: number): number | undefined => {
       const info = before.leadership && byId(before.leadership.registry, region);
-      return info === undefined ? Infinity : arrangementOf(info).voters.length;
+      return info && arrangementOf(info).voters.length;
     };
     for (const input of inputs) {
       if (input.type !== "admin") continue;
@@ -47,20 +49,23 @@ export function watchRedundancy(world: World): void {
         if (request.type === "transfer-region") allow(region, request.voters.length);
         else if (request.type === "remove-peer") allow(region, votersOf(region) - 1);
         // The source takes the target's peers as PD last heard of them.
-        else if (request.type === "merge-region") allow(region, knownVoters(request.target));
-        // The move of an only voter passes through two.
-        else if (request.type === "transfer-peer" && knownVoters(region) === 1) allow(region, 1);
+        else if (request.type === "merge-region")
+          allow(region, knownVoters(request.target) ?? wanted);
+        else if (request.type === "transfer-peer" && knownVoters(region) === 1)
+          movedAlone.add(region);
       }
     }
   });
   on(world, MEMBERS_CHANGED, (_, { group, configuration: { voters } }, before) => {
+    if (voters.length >= 3) movedAlone.delete(group);
     // In a part without PD, every change is an order of the simulator.
     if (!hasPlacement || voters.length >= before.voters.length) return;
     const isOrdered =
       group === 0
         ? before.voters.every((id) => voters.includes(id) || removedMembers.has(memberOf(id)))
         : voters.length >= Math.min(wanted, ordered.get(group) ?? wanted);
-    if (isOrdered) return passed(world, CHECK);
+    if (isOrdered || (movedAlone.has(group) && before.voters.length === 2))
+      return passed(world, CHECK);
     const text = `${groupName(group)} goes from ${before.voters.length} to ${voters.length} voters, which no operator has asked for`;
     violated(world, CHECK, text, { group });
   });
