@@ -95,6 +95,9 @@ export function describeScope({ mode, keyspace, cf, example }: Scope & { example
   return `${mode} keys${family}${place}${example === undefined ? "" : `, such as ${quoted(example)}`}`;
 }
 
+/** For the output of a service, which is a log. */
+export const withoutExample = (text: string): string => text.replace(/, such as .*/s, "");
+
 async function* allScopes(
   run: Run,
   { start, end, keyspace: own }: Scope,

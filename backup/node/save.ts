@@ -6,6 +6,7 @@ import {
   type Coverage,
   coverageOf,
   describeScope,
+  withoutExample,
   keysLeftOut,
   type OtherScope,
   otherScopes,
@@ -93,7 +94,7 @@ export async function logRequest(run: Run, request: SaveRequest): Promise<Backup
       ...(others.some(({ mode }) => mode === "raw") ? ["--transactional"] : []),
     ];
     refuse(
-      `a log holds the transactional keys of one keyspace, but the cluster also has ${describeScope(others[0]!)}: accept that with ${flags.join(" and ")}, and back up the rest separately`,
+      `a log holds the transactional keys of one keyspace, but the cluster also has ${withoutExample(describeScope(others[0]!))}: accept that with ${flags.join(" and ")}, and back up the rest separately`,
     );
   }
   return requestOf(request, coverage);

@@ -1,4 +1,5 @@
 /** The actions of `rutile backup` and `rutile restore`: from flags to requests, and the summary. */
+import { withoutExample } from "../../backup/core/coverage.ts";
 import { isEmptyRange, type KeyRange, within } from "../../engine/base/range.ts";
 import type { Timestamp } from "../../engine/base/timestamp.ts";
 import { type Chain, checkFiles, openChain, type Stored } from "../../backup/core/chain.ts";
@@ -152,7 +153,7 @@ export async function backup(path: string, flags: BackupFlags): Promise<void> {
     if (flags.follow) {
       const onPlanned = async (plan: Stored): Promise<void> => {
         for (const what of await saveClusterFile(run, plan, await stateOf(plan)))
-          warn(notInBackup(what));
+          warn(notInBackup(withoutExample(what)));
       };
       const own = { flushInterval: FLUSH_INTERVAL_MS, ...flags };
       await directory.whileLocked(async () => {

@@ -1,5 +1,6 @@
 /** The log of a backup for the commands: `--follow`, and what `--verify-only` prints. */
 import { physicalOf } from "../../engine/base/timestamp.ts";
+import { withoutExample } from "../../backup/core/coverage.ts";
 import { followBackup, type LogStatus } from "../../backup/core/follow.ts";
 import type { BackupRequest } from "../../backup/core/plan.ts";
 import type { CheckedLog } from "../../backup/core/point-in-time.ts";
@@ -31,8 +32,6 @@ const UNMARKED =
   "the cluster has not recorded the log's mark, which needs feature level 7 and an administrator. Until it does, a start of this command compares all data with the log, and only a start notices data directories that were put back";
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
-
-const withoutExample = (lack: string): string => lack.replace(/, such as .*/s, "");
 
 /**
  * Follows until the run is stopped. The lag is reported by a timer, so also during a stall. The

@@ -49,8 +49,11 @@ test("a backup has both kinds of key, and one that is told to have less names th
 
 test("a backup that cannot cover the raw keys writes nothing, and names the flag", async () => {
   const { timestamp } = await openBackup(new BackupDirectory(join(root, "full")), sha256);
-  for (const flags of [{ follow: true }, { timestamp }] as const) {
-    assert.match(await messageOf(backUp(source, "never", flags)), /"session".*--transactional/);
+  for (const [flags, message] of [
+    [{ follow: true }, /has raw keys: .*--transactional/],
+    [{ timestamp }, /"session".*--transactional/],
+  ] as const) {
+    assert.match(await messageOf(backUp(source, "never", flags)), message);
     assert.not(existsSync(join(root, "never")));
   }
 });
