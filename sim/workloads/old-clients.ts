@@ -51,7 +51,8 @@ function* probe(client: ScriptClient, server: Machine, agent: string): Script {
       agent === OLD_AGENT ? "old call" : "call",
       isRefused ? "refused" : "ok",
     );
-    if (isRefused === mustRefuse && !(isRefused && isUpgrading(world)))
+    const hasOlderNode = isUpgrading(world) && world.knobs.firstLevel < REFUSING_LEVEL;
+    if (isRefused === mustRefuse && !(isRefused && hasOlderNode))
       return passed(world, OLDEST_CLIENT);
     const text = `${server.name} ${isRefused ? "refuses" : "serves"} the client "${agent}" at feature level ${level}`;
     return violated(world, OLDEST_CLIENT, text, { nodes: [server.name, name] });
