@@ -8,6 +8,7 @@ import type { Ports, Transport } from "../../../client/core/ports.ts";
 import { TxnClient } from "../../../client/core/txn/txn-client.ts";
 import { withGrants } from "../../../sim/workloads/feed/grants.ts";
 import { abandonLock } from "../../../sim/workloads/feed/writer.ts";
+import { runFinisher } from "../../../sim/workloads/finisher.ts";
 import { failureOf } from "../../../sim/workloads/library.ts";
 import { suite } from "../../harness.ts";
 import { SimulatedCluster } from "../../rig/client/simulated.ts";
@@ -91,6 +92,7 @@ test("a watch that does not read, or is denied, neither delays nor ends the othe
 
 test("the watch of a user with a prefix grant clears an abandoned lock", () =>
   simulated.run(async (txn, ports) => {
+    runFinisher(simulated.world, ports);
     const client = simulated.clientOf({ ...ports, transport: withGrants(ports.transport, ["g/"]) });
     const events = client.watch({ prefix: "g/", from: await txn.timestamp() });
     await abandonLock({ cluster: clusterOf(ports), txn }, "g/", "1");
