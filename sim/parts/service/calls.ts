@@ -2,6 +2,7 @@
 import { EMPTY_KEY, inRange, type Key } from "../../../engine/base/bytes.ts";
 import type { KeyRange } from "../../../engine/base/range.ts";
 import { APIVersion, Context, KvPair, Mutation } from "../../../engine/protocol/gen/kvrpcpb.ts";
+import { Peer } from "../../../engine/protocol/gen/metapb.ts";
 import { TIKV_SERVICE, type TikvCall } from "../../../engine/protocol/services.ts";
 import { below, pick, type Random } from "../../base/random.ts";
 import { keysOf, type Need } from "./grants.ts";
@@ -59,6 +60,12 @@ export function drawRange(random: Random, isRaw: boolean): KeyRange {
   };
 }
 
+/**
+ * What tells a call from the others, also after the check of permissions has copied its context.
+ */
+export const identityOf = (request: unknown): object =>
+  (request as { context?: Context }).context?.peer ?? {};
+
 export function drawCall(random: Random, id: number, only?: string): Asked {
   const { right, shape, method } =
     METHODS.find((one) => one.method === only) ?? pick(random, METHODS);
@@ -72,7 +79,7 @@ export function drawCall(random: Random, id: number, only?: string): Asked {
   const apiVersion = pick(random, [APIVersion.V1, APIVersion.V2]);
   // Each request takes the fields that it has.
   const request = TIKV_SERVICE.methods[method].request.make({
-    context: Context.make({ apiVersion }),
+    context: Context.make({ apiVersion, peer: Peer.make({ id }) }),
     ...(shape === "range" && { ...bounds, ranges: [method === "Coprocessor" ? range : bounds] }),
     key: start,
     primaryKey: start,
@@ -85,7 +92,8 @@ export function drawCall(random: Random, id: number, only?: string): Asked {
     pairs: keys.map((key) => KvPair.make({ key })),
     cf: below(random, 10) === 0 ? "lock" : "",
     returnValues: below(random, 2) === 0,
-    rollbackIfNotExist: true,
+    // Otherwise a user may ask for the status of a transaction outside its grants.
+    forceSyncCommit: true,
   } as never);
   const reachesAll =
     ("cf" in request && request.cf !== "") ||

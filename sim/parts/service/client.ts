@@ -8,7 +8,7 @@ import { DEADLINE_EXCEEDED, DENIED, OK, type Status } from "../../../engine/prot
 import type { StreamEvents } from "../../../engine/service/rpc.ts";
 import { show } from "../../checkers/protocol/match.ts";
 import { partSetting } from "../part.ts";
-import type { Asked } from "./calls.ts";
+import { type Asked, identityOf } from "./calls.ts";
 import { Link } from "./link.ts";
 import type { Node } from "./node.ts";
 
@@ -46,7 +46,7 @@ export class Client {
       node.check(node.timers.nowMs() <= latestMs, "outlasts its deadline", asked);
       this.#judge(asked, answer);
     };
-    node.asked.set((asked.call.request as { context: object }).context, asked);
+    node.asked.set(identityOf(asked.call.request), asked);
     this.pending.set(asked, options.signal);
     if (caller === this.#caller && this.link.gate !== undefined)
       this.commands.call(asked.call, options, done);

@@ -21,7 +21,7 @@ import { checkName, passed, violated } from "../../checkers/verdict.ts";
 import { type SimulatedCall, unaryHandler } from "../../cluster/service/call.ts";
 import { timersOf } from "../../cluster/service/timers.ts";
 import type { World } from "../../kernel/world.ts";
-import { type Asked, keysIn } from "./calls.ts";
+import { type Asked, identityOf, keysIn } from "./calls.ts";
 import { Grants, keysOf, NAMES, type Need } from "./grants.ts";
 import { Link } from "./link.ts";
 
@@ -44,7 +44,7 @@ export class Node implements Server {
   readonly grants: Grants = new Grants();
   /** Carries forwarded calls, back to this node. */
   readonly proxy: Link;
-  /** The map's key is the context of the request. */
+  /** The map's key is `identityOf` the request. */
   readonly asked: WeakMap<object, Asked> = new WeakMap();
   /** The store's responses that a client may get. */
   readonly responses: WeakMap<object, { asked: Asked; bytes: number }> = new WeakMap();
@@ -202,7 +202,7 @@ export class Node implements Server {
   }
 
   #askedOf(request: unknown): Asked | undefined {
-    return this.asked.get((request as { context: object }).context);
+    return this.asked.get(identityOf(request));
   }
 }
 
