@@ -9,7 +9,7 @@ export const STORAGE_SETTINGS = {
     isBlankInSample: true,
     meaning: [
       "the [budget](#the-memory-budget) of a store. Writes are refused when its data reaches",
-      "7/8 of it. The process takes [more](../operate/sizing.md#memory)",
+      "7/8 of it, or more beside a larger cache. The process takes [more](../operate/sizing.md#memory)",
     ],
   },
   "storage.api-version": {
