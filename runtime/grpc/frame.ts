@@ -30,7 +30,7 @@ const GROWTH = 32;
 
 /** Cuts a stream of chunks into messages, which may be kept. */
 export class MessageReader {
-  /** No more of the message than this can arrive for now, so its buffer need not be larger. */
+  /** The window lets only this much of the message arrive, so its buffer need not be larger. */
   allowedBytes: number = Infinity;
   readonly #maxBytes: number;
   readonly #borrows: boolean;
