@@ -18,7 +18,6 @@ import { timestampOf } from "../backup/node/times.ts";
 import { rangeOfSubspace } from "../client/typed/subspace-range.ts";
 import type { Subspace } from "../client/typed/subspace.ts";
 
-/** What `backup` and `restore` both take. */
 export interface TransferOptions {
   /**
    * Only the keys that begin with it, or those of a subspace, or of a collection with its indexes.

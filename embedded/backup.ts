@@ -26,7 +26,6 @@ import {
   timeGiven,
 } from "./backup-options.ts";
 
-/** A complete backup. */
 export interface BackupSummary {
   /** The backup holds every commit up to this timestamp, and no later one. */
   readonly timestamp: bigint;

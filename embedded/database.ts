@@ -29,7 +29,6 @@ import type { Participant } from "./shared/ownership.ts";
 import { startSharedNodes } from "./shared/shared-nodes.ts";
 import { removeStaleLocks } from "./shared/stale-locks.ts";
 
-/** Whether a database may be written or shared, how much it may keep, and who gets its log. */
 export interface OpenOptions {
   /**
    * Changes nothing in the directory, which must hold a closed database. Writes are `refused`, and
@@ -48,7 +47,6 @@ export interface OpenOptions {
   readonly log?: ((entry: LogEntry) => void) | undefined;
 }
 
-/** One line of the log. */
 export interface LogEntry {
   readonly level: "debug" | "info" | "warn" | "error";
   /** A constant sentence. What varies is in `fields`. */

@@ -38,7 +38,6 @@ import {
   STORE_DIRECTORY,
 } from "./directory.ts";
 
-/** A complete restore. */
 export interface RestoreSummary {
   /** The database holds every commit up to this timestamp of the backup. */
   readonly timestamp: bigint;

@@ -26,18 +26,15 @@ export interface EachFaultOptions extends Omit<SimulationOptions, "faults" | "sc
   readonly maxRuns?: number | undefined;
 }
 
-/** What `simulateEachFault` has covered. */
 export interface EachFaultResult {
   /** The requests that the program's calls sent in the run without faults, before `heal`. */
   readonly requests: number;
-  /** The number of runs with a fault. */
   readonly runs: number;
   /**
    * The number of faults that `maxRuns` has left out, or whose request did not come again. 0 if
    * every fault was tried.
    */
   readonly untried: number;
-  /** The outcomes and conditions that the runs have reached. */
   readonly coverage: Coverage;
 }
 

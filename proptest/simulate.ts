@@ -64,14 +64,11 @@ export interface SimulationOptions extends Options {
   readonly plugins?: Readonly<Record<string, CoprocessorPlugin>> | undefined;
 }
 
-/** The result of a successful simulation. */
 export interface SimulationResult<T> {
-  /** What the code returned. */
   readonly value: T;
   /** Hash of all events: equal for identical runs. */
   readonly trace: string;
   readonly events: number;
-  /** Elapsed virtual time. */
   readonly virtualMs: number;
   /** A line for each fault, change of leader, commit and note. */
   readonly story: readonly string[];

@@ -64,7 +64,7 @@ export class Index<Elements, Key, Value> {
     return this.#format.unpackKey(keyFromBytes(bytes))?.slice(0, length) as Elements | undefined;
   }
 
-  /** The record with these elements, or undefined if there is none. Only for a unique index. */
+  /** The record with these elements. Only a unique index has this call. */
   async get(
     from: Transaction | Snapshot | TxnClient,
     elements: Elements,

@@ -28,11 +28,7 @@ import type {
   WriteAs,
 } from "./types.ts";
 
-/**
- * Declares typed records under `prefix`, and their indexes: `collection("users", { key:
- * ["integer"], value: User, indexes: { byEmail: { key: ["string"], of: (user) => [user.email],
- * unique: true } } })`.
- */
+/** Declares typed records under `prefix`, and their indexes (docs/build/typed-data.md). */
 export function collection<
   const Types extends KeyTypes,
   Value,
@@ -61,7 +57,6 @@ export function collection<
 
 /** Typed records with indexes. Made by `collection`. */
 export class Collection<Key, Value, Input = Value, Indexes = {}> extends SubspaceReads<Key, Value> {
-  /** The declared indexes. */
   readonly indexes: { readonly [Name in keyof Indexes]: Index<Indexes[Name], Key, Value> };
   readonly #declaration: Declaration;
 

@@ -101,13 +101,11 @@ function given(bytes: Uint8Array): Uint8Array {
   return misuse("a key or value", "a string or a Uint8Array", bytes);
 }
 
-/** A key and its value, as reads give them. */
 export interface KeyValue {
-  /** The bytes of the key. */
   readonly key: Bytes;
   /** Empty in a scan with `keysOnly`. */
   readonly value: Bytes;
-  /** Set if the value was written with `expireInMs`: when it expires, in Unix milliseconds. */
+  /** When the value expires, in Unix milliseconds, if it does. */
   readonly expiresAtMs?: number;
 }
 

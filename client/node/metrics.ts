@@ -7,7 +7,7 @@ import { LatencyTable } from "../../runtime/metrics/latency.ts";
 import { familiesIn } from "../../runtime/metrics/families.ts";
 import type { Sample } from "../../runtime/metrics/families.ts";
 
-/** Counters of one or more clients, in the registry that the program scrapes anyway. */
+/** Counts what clients do, in a registry of `prom-client`. */
 export class ClientMetrics {
   readonly #calls = new LatencyTable();
   readonly #commits = new LatencyTable();
@@ -41,7 +41,6 @@ export class ClientMetrics {
     );
   }
 
-  /** Counts the event. */
   take(event: ClientEvent): void {
     switch (event.message) {
       case "back off":

@@ -11,9 +11,7 @@ import { withHeader } from "./version-header.ts";
 
 /** Converts values of one type. An error of either function becomes `misuse` with the key. */
 export interface Codec<Value, Input = Value> {
-  /** The bytes to store. */
   readonly encode: (value: Input) => Uint8Array;
-  /** The value of stored bytes. */
   readonly decode: (bytes: Uint8Array) => Value;
 }
 
@@ -21,7 +19,6 @@ export interface Codec<Value, Input = Value> {
 export interface Codecs {
   /** UTF-8. */
   readonly text: Codec<string>;
-  /** The bytes as they are. */
   readonly bytes: Codec<Uint8Array>;
   /** An empty value, for an index whose keys hold everything. */
   readonly none: Codec<undefined>;
@@ -176,7 +173,6 @@ function withSchema<Value, Input>(
   return formatCodec(format, schema);
 }
 
-/** The codecs for `subspace`. */
 export const codecs: Codecs = {
   text: {
     encode: (value) =>

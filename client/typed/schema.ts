@@ -6,7 +6,6 @@ import { undoingChanges } from "./undo.ts";
 
 /** What a subspace needs of a Standard Schema, such as one of Zod, Valibot or ArkType. */
 export interface StandardSchema<Input = unknown, Output = Input> {
-  /** The properties of version 1 of the standard. */
   readonly "~standard": {
     readonly version: 1;
     readonly validate: (value: unknown) => unknown;

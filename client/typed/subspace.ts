@@ -24,10 +24,7 @@ import type { SubspaceClearOptions, SubspaceOptions } from "./subspace-types.ts"
 import { SubspaceValues } from "./subspace-values.ts";
 import { afterTuple, type KeyOf, type KeyPart, type KeyPartTypes, TupleFormat } from "./tuple.ts";
 
-/**
- * The keys that begin with `prefix`, followed by elements of the types in `key`, with values of the
- * codec `value`: `subspace("jobs", { key: ["integer"], value: codecs.json<Job>() })`.
- */
+/** Declares the keys that begin with `prefix`, followed by elements of the types in `key`. */
 export function subspace<const Types extends readonly (keyof KeyPartTypes)[], Value, Input = Value>(
   prefix: string | readonly KeyPart[],
   types: SubspaceOptions & {

@@ -1,7 +1,6 @@
 /** The options, plans and progress of `migrate`. */
 import type { MaintenanceOptions } from "./types.ts";
 
-/** The options of `migrate`. */
 export interface MigrateOptions extends MaintenanceOptions {
   /** Only makes the plans. */
   readonly dryRun?: boolean | undefined;
@@ -25,29 +24,24 @@ export interface MigrateOptions extends MaintenanceOptions {
 export interface MigrationPlan {
   /** Names the collection in messages. */
   readonly collection: string;
-  /** The declared version. */
   readonly version: number;
-  /** The number of all records. */
   readonly records: number;
   /** The records that are stored in an earlier version. `repairOnly` counts none. */
   readonly oldRecords: number;
-  /** Whether the old records are rewritten. */
   readonly rewrites: boolean;
   /** The declared indexes, and then those that are only stored. */
   readonly indexes: readonly IndexPlan[];
-  /** Sentences that say what is left as it is, is erased, or is unavailable meanwhile. */
+  /** What is left as it is, is erased, or is unavailable meanwhile. */
   readonly notes: readonly string[];
-  /** Sentences that say which running releases would fail afterwards. */
+  /** Which running releases would fail afterwards. */
   readonly refused: readonly string[];
-  /** Sentences that say why the plan cannot be carried out. `migrate` then changes nothing. */
+  /** Why the plan cannot be carried out. `migrate` then changes nothing. */
   readonly obstacles: readonly string[];
   /** Up to 20 values that several records have, for each unique index. `migrate` then fails. */
   readonly duplicates: readonly string[];
 }
 
-/** One index of a `MigrationPlan`. */
 export interface IndexPlan {
-  /** The name of the index. */
   readonly name: string;
   /**
    * An index is `outdated` if only an earlier version of the collection has built it, and `changed`
@@ -68,16 +62,12 @@ export interface IndexPlan {
   readonly action: "none" | "build" | "repair" | "drop" | "rebuild";
 }
 
-/** How far one step of `migrate` has come. */
 export interface MigrationProgress {
-  /** As in the plan. */
   readonly collection: string;
-  /** What is being done. */
   readonly step: "plan" | "drop" | "build" | "repair" | "rewrite";
   /** The name of the index, if the step concerns one. */
   readonly index?: string;
-  /** The records that the step has done. */
   readonly done: number;
-  /** The records that it must do. It is undefined while that is unknown. */
+  /** The number of records that the step must do, if that is known. */
   readonly total: number | undefined;
 }

@@ -10,7 +10,6 @@ export interface Change {
   readonly expected: { readonly value: Uint8Array | undefined } | undefined;
 }
 
-/** The result of a compare-and-swap. */
 export interface Swap {
   /** Whether the new value is there now. */
   readonly swapped: boolean;

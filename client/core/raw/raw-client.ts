@@ -31,7 +31,6 @@ import { OrderedWrites } from "./ordered-writes.ts";
 import { tikvHasTtl } from "./tikv-ttl.ts";
 import { throwIfRefused } from "./write-calls.ts";
 
-/** The options of one operation. */
 export interface RawOptions {
   /** Default: `default`. */
   readonly columnFamily?: "default" | "lock" | "write" | undefined;
@@ -41,7 +40,6 @@ export interface RawOptions {
   readonly signal?: Signal | undefined;
 }
 
-/** The options of an operation that writes values. */
 export interface RawPutOptions extends RawOptions {
   /** Seconds after which the key is gone, 0 for never; the cluster must have TTL enabled. */
   readonly ttlSeconds?: number | undefined;
@@ -69,7 +67,6 @@ export class RawClient {
     cluster.ports.instrument?.(this);
   }
 
-  /** The value, or undefined if there is none. */
   get(key: BytesLike, options: RawOptions = {}): Promise<Bytes | undefined> {
     return this.#cluster.trace("get", key, async () => {
       const at = keyOf(key);
@@ -149,7 +146,7 @@ export class RawClient {
     });
   }
 
-  /** Removes these keys. The batch as a whole is not atomic. */
+  /** The batch as a whole is not atomic. */
   batchDelete(keys: readonly BytesLike[], options: RawOptions = {}): Promise<void> {
     return this.#cluster.trace("batchDelete", undefined, async () => {
       refuseIgnored("batchDelete", options, RAW_RULES);
@@ -213,10 +210,7 @@ export class RawClient {
     });
   }
 
-  /**
-   * The pairs of a range: `for await (const { key, value } of raw.scan(…))`. Each page is
-   * linearizable, but the scan as a whole is no snapshot.
-   */
+  /** Each page is linearizable, but the scan as a whole is no snapshot. */
   scan(options: RawScanOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
     // By this id, an overloaded store prefers the later pages of a scan to new scans.
     const nowUs = Math.floor(1000 * this.#cluster.ports.clock.nowMs());

@@ -46,9 +46,7 @@ import type { PutOptions, TransactionOptions } from "../writes/transaction-optio
 
 export type { RetryOptions };
 
-/** The result of a transaction's body, and when the transaction took effect. */
 export interface Committed<T> {
-  /** What the body has returned. */
   readonly result: T;
   /** Undefined if the transaction wrote nothing. */
   readonly commitTs: Timestamp | undefined;
@@ -117,7 +115,7 @@ export class TxnClient {
     });
   }
 
-  /** The newest committed value, or undefined if there is none. */
+  /** The newest committed value. */
   get(key: BytesLike, options: ReadOptions & SnapshotOptions = {}): Promise<Bytes | undefined> {
     return this.#cluster.trace("get", key, async () => {
       const at = keyOf(key);
@@ -207,10 +205,7 @@ export class TxnClient {
     });
   }
 
-  /**
-   * The transactions that change a range, each once and in commit order:
-   * `for await (const { commitTs, changes } of client.watch({ prefix }))`.
-   */
+  /** The transactions that change a range, each once and in commit order. */
   watch(options: WatchOptions = {}): AsyncGenerator<WatchEvent, void, undefined> {
     return this.#watches.watch(this.#resolver, options);
   }

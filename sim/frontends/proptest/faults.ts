@@ -1,6 +1,5 @@
 /** What may go wrong around a user's code, by names for people. */
 
-/** A fault of either kind. */
 export type AnyFaultName = FaultName | CallFaultName;
 
 /** The faults that are aimed at the program's calls. */

@@ -97,7 +97,6 @@ export interface ProcessOptions {
   readonly restart?: boolean | undefined;
 }
 
-/** The result of a process's `body`, and a way to end the process. */
 export interface RunningProcess<T> extends Promise<T> {
   /** Ends it at once, whatever it is about to do, as `kill -9` does. */
   readonly kill: () => void;

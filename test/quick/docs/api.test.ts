@@ -11,7 +11,20 @@ const HEAD = `\`npm run docs\` makes this page from the types and their comments
 Optional fields of options generally accept \`undefined\` too, which the page leaves out.`;
 /** A class member that names one of these is for the library's own use. */
 const INTERNAL =
-  /\b(Cluster|Backoff|Transport|TupleFormat|Layout|IndexLayout|Failed)\b|#private| static /;
+  /\b(Cluster|Backoff|Transport|TupleFormat|Layout|IndexLayout|Failed|Declaration)\b|#private| static /;
+/** These types only guide the compiler. */
+const HELPERS = new Set(["Brand", "Elements"]);
+/** The reference of scenario files describes these types, in these sections. */
+const SCENARIO_TYPES: Readonly<Record<string, string>> = {
+  ScenarioDefinition: "fields",
+  ClusterDefinition: "deployments",
+  CustomWorkload: "workloads",
+  Duration: "fields",
+  DurationRange: "faults",
+  FaultDefinition: "faults",
+  FaultTarget: "faults",
+  StepDefinition: "steps",
+};
 const MEMBER =
   /^(?: {4}\/\*\*(?:(?!\*\/)[^])*\*\/\n)?( {4}[^\s/](?:.*\{\n(?: {5}.*\n)* {4}\})*.*;)\n/gm;
 
@@ -42,14 +55,27 @@ function publicCode({ code }: Declaration): string {
 function referencesOf(declaration: Declaration): readonly Declaration[] {
   const code = publicCode(declaration).replaceAll(/\/\*\*[^]*?\*\/|"[^"]*"/g, "");
   const names = new Set(code.match(/\b[A-Z]\w+/g));
-  return [...names].flatMap((name) => declarationOf(declaration.file, name) ?? []);
+  return [...names.difference(HELPERS)].flatMap(
+    (name) => declarationOf(declaration.file, name) ?? [],
+  );
 }
 
 const kindOf = ({ code }: Declaration): string => code.split(" ")[0] ?? "";
 
+/** Writes each doc comment as `//` lines, which are fewer than the lines of a block. */
+const withLineComments = (code: string): string =>
+  code.replaceAll(/^( *)\/\*\*\s([^]*?)\s+\*\/$/gm, (_, indent: string, text: string) =>
+    text
+      .split("\n")
+      .map((line) => `${indent}// ${line.replace(/^ +\* ?/, "")}`.trimEnd())
+      .join("\n"),
+  );
+
 function entryOf(declaration: Declaration): string {
   assert.match(declaration.code, /[;}]$/, `${declaration.name} is read whole`);
-  const code = publicCode(declaration).replaceAll(/^(?: {4})+/gm, (s) => s.slice(s.length / 2));
+  const code = withLineComments(publicCode(declaration)).replaceAll(/^(?: {4})+/gm, (s) =>
+    s.slice(s.length / 2),
+  );
   const comment = declaration.comment.replaceAll(/\bdocs\/([\w/-]+\.md)/g, "[$1](../$1)");
   return [`### ${kindOf(declaration)} ${declaration.name}`, comment, `\`\`\`ts\n${code}\n\`\`\``]
     .filter((part) => part !== "")
@@ -80,11 +106,18 @@ function reference(): ReadonlyMap<string, string> {
   // All exports claim their pages first, so that none is listed as a type that is not exported.
   const modules = MODULES.map(({ module, file, page }) => {
     const all = exportsOf(module, file);
-    return { module, page, all, own: claim(page, all) };
+    return {
+      module,
+      page,
+      all,
+      own: claim(page, all).filter(({ name }) => !(name in SCENARIO_TYPES)),
+    };
   });
   return new Map(
     modules.map(({ module, page, all, own }) => {
       const links = all.map((one) => {
+        const section = SCENARIO_TYPES[one.name];
+        if (section !== undefined) return `[${one.name}](scenarios.md#${section})`;
         const home = homes.get(one.name) === page ? "" : homes.get(one.name);
         return `[${one.name}](${home}#${kindOf(one)}-${one.name.toLowerCase()})`;
       });
