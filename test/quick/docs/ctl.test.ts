@@ -6,18 +6,36 @@ import { addConnectionFlags } from "../../../cli/common/connection.ts";
 import { addCtl } from "../../../cli/ctl/commands/all.ts";
 import { suite } from "../../harness.ts";
 import { checkParts, code, tableOf } from "../../rig/docs/generated.ts";
+import { read } from "../../rig/docs/pages.ts";
 
 const test = suite("reference of commands");
 
 type Use = readonly [command: string, option: Option];
 
-/** The options of all commands below `parent` that have no subcommands. */
-const usesOf = (parent: Command, path: string = ""): readonly Use[] =>
+const PAGE = "docs/reference/ctl.md";
+/** The sections of the page whose own tables explain options of these commands. */
+const SECTIONS: Readonly<Record<string, readonly string[]>> = {
+  "ctl migrate": ["Migrating"],
+  "ctl import": ["Records", "CSV"],
+};
+
+/** All commands below `parent` that have no subcommands, with their full names. */
+const leavesOf = (parent: Command, path: string = ""): readonly (readonly [string, Command])[] =>
   parent.commands.flatMap((command) => {
     const name = path + command.name();
-    if (command.commands.length > 0) return usesOf(command, `${name} `);
-    return command.options.filter(({ hidden }) => !hidden).map((option) => [name, option] as const);
+    return command.commands.length > 0 ? leavesOf(command, `${name} `) : [[name, command] as const];
   });
+
+const usesOf = (program: Command): readonly Use[] =>
+  leavesOf(program).flatMap(([name, { options }]) =>
+    options.filter(({ hidden }) => !hidden).map((option) => [name, option] as const),
+  );
+
+const isExplained = ([command, option]: Use): boolean =>
+  read(PAGE)
+    .split(/^#+ /m)
+    .filter((section) => SECTIONS[command]?.includes(section.split("\n")[0] ?? ""))
+    .some((section) => new RegExp(`^\\| \`${option.long}[\` ]`, "m").test(section));
 
 function meaningOf(option: Option): string {
   const { description, argChoices, envVar, mandatory } = option;
@@ -34,15 +52,27 @@ function meaningOf(option: Option): string {
 const isSame = (a: Option, b: Option): boolean =>
   a.flags === b.flags && meaningOf(a) === meaningOf(b);
 
+/** Lists the commands, or the exceptions if nearly all commands have the option. */
+function commandsText(names: readonly string[], all: readonly string[]): string {
+  const others = all.filter((name) => !names.includes(name));
+  return others.length > 0 && others.length * 4 < names.length
+    ? `all except ${others.map(code).join(", ")}`
+    : names.map(code).join(", ");
+}
+
 /** Commands that give an option the same meaning share its row. */
-function optionTable(uses: readonly Use[]): string {
+function optionTable(uses: readonly Use[], commands: readonly string[] = []): string {
   const rows = uses
     .map(([, option]) => option)
     .filter((option, i, all) => all.findIndex((one) => isSame(one, option)) === i)
     .sort((a, b) => Number(a.name() > b.name()) - Number(a.name() < b.name()))
     .map((option) => {
       const names = uses.filter(([name, one]) => name !== "" && isSame(one, option));
-      return [code(option.flags), names.map(([name]) => code(name)).join(", "), meaningOf(option)];
+      const text = commandsText(
+        names.map(([name]) => name),
+        commands,
+      );
+      return [code(option.flags), text, meaningOf(option)];
     });
   return tableOf(["option", "commands", "meaning"], rows);
 }
@@ -51,14 +81,16 @@ test("the page has every option of ctl, cert, backup and restore", () => {
   const program = new Command();
   for (const add of [addCtl, addCert, addBackup, addRestore]) add(program);
   const shared = addConnectionFlags(new Command()).options;
-  const uses = usesOf(program).filter(([, option]) => !shared.some((one) => isSame(one, option)));
+  const uses = usesOf(program).filter(
+    (use) => !isExplained(use) && !shared.some((one) => isSame(one, use[1])),
+  );
+  const short = (name: string): string => name.replace(/^ctl (recover-pd)?/, "");
   const tableFor = (commands: RegExp): string =>
     optionTable(
-      uses
-        .filter(([name]) => commands.test(name))
-        .map(([name, option]) => [name.replace(/^ctl (recover-pd)?/, ""), option]),
+      uses.filter(([name]) => commands.test(name)).map(([name, option]) => [short(name), option]),
+      leavesOf(program).flatMap(([name]) => (commands.test(name) ? short(name) : [])),
     );
-  checkParts("docs/reference/ctl.md", {
+  checkParts(PAGE, {
     connection: optionTable(shared.map((option) => ["", option])),
     ctl: tableFor(/^ctl (?!recover-pd)/),
     "recover-pd": tableFor(/^ctl recover-pd/),

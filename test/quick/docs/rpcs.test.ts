@@ -24,7 +24,7 @@ import { Cluster } from "../../rig/store/harness.ts";
 import { step as stepMember, type WatchCall } from "../../../engine/placement/index.ts";
 import { isWatch, methodOfPath } from "../../../engine/placement/methods.ts";
 import { RESOURCE_MANAGER_SERVICE } from "../../../engine/protocol/gen/resource_manager.ts";
-import { checkParts } from "../../rig/docs/generated.ts";
+import { checkParts, code, tableOf } from "../../rig/docs/generated.ts";
 
 const test = suite("reference of RPCs");
 
@@ -65,7 +65,7 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
   [PD_SERVICE.name]: ["WatchGCSafePointV2", "SyncRegions"],
 };
 
-/** A line of the page for every method: how it may be called, or that it may not. */
+/** A table of the methods, by their service and by how they may be called. */
 function page(): string {
   const driver = [
     PD_SERVICE,
@@ -83,32 +83,38 @@ function page(): string {
     list(TIKV_SERVICE, storeAnswers()),
     ...driver.map((service) => list(service, answers)),
   ];
-  return lists.join("\n");
+  return tableOf(["service", "served", "methods"], lists.flat());
 }
 
 function list(
   service: { readonly name: string; readonly methods: object },
   answers: (method: string, row: MethodRow<unknown, unknown>) => boolean,
-): string {
+): readonly (readonly string[])[] {
   const rows = Object.entries(service.methods as Rows);
   const served = (method: string, row: MethodRow<unknown, unknown>): string => {
-    if (method === "BatchCommands") return "a stream of calls";
+    if (method === "BatchCommands") return "as a stream";
     if (!answers(method, row)) return "no";
-    if (row.clientStreaming || row.serverStreaming) return "stream";
-    return COMMAND_OF_METHOD.has(method) ? "alone, in batches" : "alone";
+    if (row.clientStreaming || row.serverStreaming) return "as a stream";
+    return COMMAND_OF_METHOD.has(method)
+      ? "as a unary call, and in `BatchCommands`"
+      : "as a unary call";
   };
   const leftOut = LEFT_OUT[service.name] ?? [];
   assert.equal(
     leftOut.filter((method) => method in service.methods),
     [],
   );
-  const lines = [
-    ...rows.map(([method, row]) => `| \`${method}\` | ${served(method, row)} |`),
-    ...leftOut.map((method) => `| \`${method}\` | no |`),
+  const kinds = [
+    ...rows.map(([method, row]) => ({ method, how: served(method, row) })),
+    ...leftOut.map((method) => ({ method, how: "no" })),
   ];
-  return [`## ${service.name}`, "", "| method | served |", "| --- | --- |", ...lines, ""].join(
-    "\n",
-  );
+  return [...Map.groupBy(kinds, ({ how }) => how)]
+    .sort(([a], [b]) => Number(a === "no") - Number(b === "no"))
+    .map(([how, all]) => [
+      code(service.name),
+      how,
+      all.map(({ method }) => code(method)).join(", "),
+    ]);
 }
 
 function storeAnswers(): (method: string, row: MethodRow<unknown, unknown>) => boolean {

@@ -38,11 +38,12 @@ export class SentRequests {
  * From `docs/reference/rpcs.md`, which `test/quick/docs/rpcs.test.ts` compares with the servers.
  */
 function servedMethods(): string[] {
-  const sections = readFileSync(new URL("docs/reference/rpcs.md", ROOT), "utf8").split(/^## /m);
-  const listed = sections.flatMap((section) =>
-    Array.from(section.matchAll(/^\| `(\w+)` \| (?:alone|stream)/gm), ([, method]) =>
-      methodOfPath(`/${section.split("\n")[0]}/${method}`),
-    ),
+  const page = readFileSync(new URL("docs/reference/rpcs.md", ROOT), "utf8");
+  const listed = [...page.matchAll(/^\| `([\w.]+)` \| as a .* \| (.*) \|$/gm)].flatMap(
+    ([, service, methods = ""]) =>
+      (methods.match(/\w+/g) ?? [])
+        .filter((method) => method !== "BatchCommands")
+        .map((method) => methodOfPath(`/${service}/${method}`)),
   );
   return [...listed, ...Object.keys(IMPORT_SST_SERVICE.methods)];
 }
