@@ -1,13 +1,14 @@
 /**
- * MessagePack that returns what was stored. The library alone refuses the key `__proto__` when it
- * decodes, and drops U+FEFF from the start of a long string.
+ * MessagePack that returns what was stored. The library's decoder alone refuses the keys
+ * `__proto__`, `constructor` and `prototype`, drops U+FEFF from the start of a long string, and
+ * replaces half of a surrogate pair, which its encoder writes in a short string.
  */
-import { decode, Encoder } from "@msgpack/msgpack";
+import { decode, DecodeError, Encoder } from "@msgpack/msgpack";
 
 const OPTIONS = { useBigInt64: true, ignoreUndefined: true };
-const PROTO = Buffer.from("__proto__");
+/** Other encoders may have stored deeper values than ours accepts. */
+const DECODING = { useBigInt64: true, maxDepth: Number.MAX_SAFE_INTEGER };
 const BOM = Buffer.from("\ufeff");
-const STR_32 = 0xdb;
 /** Hides a key's name from the library. */
 const KEY_PREFIX = ".";
 
@@ -28,13 +29,18 @@ export function encodeMsgpack(value: unknown): Uint8Array {
 
 export function decodeMsgpack(bytes: Uint8Array): unknown {
   const buffer = bufferOf(bytes);
-  if (!buffer.includes(PROTO) && !buffer.includes(BOM)) return decode(bytes, OPTIONS);
+  try {
+    if (!buffer.includes(BOM) && surrogateAt(buffer, 0) < 0) return decode(bytes, DECODING);
+  } catch (error) {
+    // If the cause is not a refused key, the passes below fail too.
+    if (!(error instanceof DecodeError)) throw error;
+  }
   // Only the first pass tells strings from bytes, and only the second has all their bytes.
   return restored(decode(bytes, PREFIXED), decode(bytes, { ...PREFIXED, rawStrings: true }));
 }
 
 const PREFIXED = {
-  ...OPTIONS,
+  ...DECODING,
   keyDecoder: {
     canBeCached: (): boolean => true,
     decode: (bytes: Uint8Array, at: number, length: number): string =>
@@ -42,14 +48,23 @@ const PREFIXED = {
   },
 };
 
-/** The library's reading of a string's bytes. It keeps U+FEFF anywhere but at the start. */
+/** The offset of the next surrogate, or -1. U+D800 to U+DFFF are the bytes ED A0 80 to ED BF BF. */
+function surrogateAt(buffer: Buffer, from: number): number {
+  for (let at = buffer.indexOf(0xed, from); at >= 0; at = buffer.indexOf(0xed, at + 1))
+    if (buffer[at + 1]! >> 5 === 0b101 && buffer[at + 2]! >> 6 === 0b10) return at;
+  return -1;
+}
+
+/** Decodes UTF-8, and keeps U+FEFF and surrogates. */
 function textOf(bytes: Uint8Array): string {
-  let at = 0;
-  while (BOM.equals(bytes.subarray(at, at + BOM.length))) at += BOM.length;
-  const header = Buffer.of(STR_32, 0, 0, 0, 0);
-  header.writeUInt32BE(bytes.length - at, 1);
-  const rest = decode(Buffer.concat([header, bytes.subarray(at)])) as string;
-  return "\ufeff".repeat(at / BOM.length) + rest;
+  const buffer = bufferOf(bytes);
+  let [text, from] = ["", 0];
+  for (let at = surrogateAt(buffer, 0); at >= 0; at = surrogateAt(buffer, from)) {
+    const unit = 0xd000 | ((buffer[at + 1]! & 0x3f) << 6) | (buffer[at + 2]! & 0x3f);
+    text += buffer.toString("utf8", from, at) + String.fromCharCode(unit);
+    from = at + 3;
+  }
+  return text + buffer.toString("utf8", from);
 }
 
 function restored(value: unknown, raw: unknown): unknown {

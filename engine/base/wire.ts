@@ -208,8 +208,7 @@ const NUMBER_BYTES = [
 
 /**
  * Says what is wrong if arrays and objects announce more items than `maxItems`, or than `bytes` can
- * hold. The decoder makes an array before it reads its items, so a few bytes of arrays in arrays
- * would take gigabytes.
+ * hold. The decoder limits only the size of each array, not their sum.
  */
 function checkItems(bytes: Uint8Array, maxItems: number): string | undefined {
   let at = 0;

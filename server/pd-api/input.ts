@@ -23,10 +23,20 @@ export function expected(name: string, kind: string, value: unknown): never {
 
 export function bodyOf({ body }: HttpRequest): unknown {
   try {
-    return JSON.parse(body);
+    return JSON.parse(body, SURROGATE_ESCAPE.test(body) ? refuseSurrogates : undefined);
   } catch (error) {
     return badRequest(`the request body is not valid JSON: ${(error as Error).message}`);
   }
+}
+
+const SURROGATE_ESCAPE = /\\ud[89a-f]/i;
+
+/** JSON can escape half of a surrogate pair, which the catalog's UTF-8 cannot store. */
+function refuseSurrogates(key: string, value: unknown): unknown {
+  for (const text of [key, value])
+    if (typeof text === "string" && !text.isWellFormed())
+      expected("a string", "valid Unicode", text);
+  return value;
 }
 
 export const fieldsOf = (request: HttpRequest): Fields =>

@@ -17,7 +17,7 @@ import type {
 import { KeyspaceState, KeyspaceStateName } from "../../engine/protocol/gen/keyspacepb.ts";
 import { HttpError, json, type Page } from "../../runtime/http/server.ts";
 import { type ApiContext, outcomePage, type Resource } from "./context.ts";
-import { bodyOf, expected, object, oneOf, record, string, unsigned } from "./input.ts";
+import { bodyOf, object, oneOf, record, string, unsigned } from "./input.ts";
 
 const BODY = "the request body";
 const STATES = ["ENABLED", "DISABLED", "ARCHIVED", "TOMBSTONE"] as const;
@@ -87,15 +87,9 @@ async function change(api: ApiContext, command: KeyspaceCommand): Promise<Page> 
 
 const entriesOf = (given: unknown, name: string): ConfigEntries =>
   Object.entries(object(given ?? {}, name)).map(([key, value]) => [
-    unicode(key, `a key of ${name}`),
-    value === null ? undefined : unicode(value, `${name}.${key}`),
+    key,
+    value === null ? undefined : string(value, `${name}.${key}`),
   ]);
-
-/** JSON allows lone surrogates, which UTF-8 cannot store. */
-function unicode(value: unknown, name: string): string {
-  const text = string(value, name);
-  return /\p{Surrogate}/u.test(text) ? expected(name, "valid Unicode", value) : text;
-}
 
 const named = ({ driver }: ApiContext, name: string): Keyspace =>
   keyspaceByName(driver.state.catalog.keyspaces, name) ?? missing(name);

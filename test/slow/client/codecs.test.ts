@@ -51,6 +51,7 @@ test("MessagePack reads any key and any string as earlier releases stored them",
   const text = fc.oneof(
     fc.constantFrom("__proto__", "constructor", "prototype", ".", "7", ""),
     fc.constantFrom("\ufeff", `\ufeff\ufeff${LONG}`, "é", "half \ud800"),
+    fc.constantFrom("\udfff\ud800한", "\ud7ff😀\ud83d", "힣".repeat(100)),
   );
   const { value: values } = fc.letrec((tie) => ({
     value: fc.oneof(
@@ -71,6 +72,12 @@ test("MessagePack reads any key and any string as earlier releases stored them",
     }),
     { numRuns: 300 },
   );
+});
+
+test("MessagePack reads a value of another encoder that is deeper than ours writes", () => {
+  let value: unknown = { constructor: 1 };
+  for (let depth = 0; depth < 200; depth++) value = [value];
+  deepStrictEqual(msgpack.decode(encode(value, { maxDepth: 300 })), value);
 });
 
 test.run();
