@@ -1,12 +1,9 @@
 /** Planted bugs that only an extreme or absent argument shows. */
-import type { Edit, PlantedBug } from "./bug.ts";
+import { bugsWith, type PlantedBug } from "./bug.ts";
 
-const bug = (id: string, name: string, edit: Edit): PlantedBug => ({
-  id,
-  name,
+const bug = bugsWith({
   source: "docs/reference/api-client.md",
   tier: 1,
-  edits: [edit],
   scenarios: ["extreme-arguments"],
 });
 

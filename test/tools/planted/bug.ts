@@ -27,3 +27,20 @@ export interface Edit {
   readonly find: string;
   readonly replace: string;
 }
+
+/** What the bugs of one list usually have in common. */
+type Traits = Pick<PlantedBug, "source" | "tier" | "scenarios">;
+
+/** A bug's first edit, its further ones, and the traits in which it differs from its list. */
+type Particulars = Edit & Partial<Traits> & { readonly also?: readonly Edit[] };
+
+/** Returns the function that declares each bug of a list. */
+export const bugsWith =
+  (usual: Traits): ((id: string, name: string, particulars: Particulars) => PlantedBug) =>
+  (id, name, { file, find, replace, also = [], ...own }) => ({
+    id,
+    name,
+    ...usual,
+    ...own,
+    edits: [{ file, find, replace }, ...also],
+  });
