@@ -17,7 +17,7 @@ import { type Chain, filesIn, openFile, type Stored } from "./chain.ts";
 import type { ClusterData } from "./cluster-data.ts";
 import type { FileInfo } from "./data-file.ts";
 import { withoutPrefix, withPrefix } from "./entries.ts";
-import { callPd } from "./pd-calls.ts";
+import { callPd } from "../../client/core/pd/calls.ts";
 import { backoffOf } from "./ports.ts";
 
 const UPLOAD_ATTEMPTS = 3;

@@ -9,13 +9,11 @@ import {
 } from "../../engine/base/features.ts";
 import { physicalOf, type Timestamp } from "../../engine/base/timestamp.ts";
 import * as pdpb from "../../engine/protocol/gen/pdpb.ts";
-import type { PdCall } from "../../engine/protocol/services.ts";
-import { INVALID_ARGUMENT, UNIMPLEMENTED } from "../../engine/protocol/status.ts";
 import { Backoff } from "../../client/core/calls/backoff.ts";
 import type { Cluster } from "../../client/core/routing/cluster.ts";
 import { ClientError } from "../../client/core/errors.ts";
 import { deleteBarrier, setBarrier } from "../../client/core/pd/barriers.ts";
-import type { Attempt, ReplyTo } from "../../client/core/pd/placement.ts";
+import { callPd, repeatUnlessRefused } from "../../client/core/pd/calls.ts";
 import { eitherOf, Ending } from "../../client/core/calls/signals.ts";
 import type { Scope } from "./manifest.ts";
 import { BackupError, backoffOf, type Calling, refuse, type Run } from "./ports.ts";
@@ -135,7 +133,8 @@ export async function timestampAbove(
       pdpb.SyncMaxTSRequest.make({ header, maxTs, skipCheck: true, allowFarAhead }),
     );
   } catch (error) {
-    if (!(error instanceof BackupError) || !isTooFarAhead(error.message)) throw error;
+    if (!(error instanceof ClientError) || error.reason !== "refused") throw error;
+    if (!isTooFarAhead(error.message)) throw error;
     const remedy = "The cluster's time cannot be moved back: accept that with --allow-early-expiry";
     refuse(`the backup is from a clock that is ahead: ${error.message}. ${remedy}`);
   }
@@ -182,7 +181,7 @@ export class GcBarrier {
     const cluster = this.#cluster;
     const backoff = new Backoff(cluster.ports, RELEASE_WITHIN_MS, undefined);
     await bestEffort(async () => {
-      await repeated(backoff, () => deleteBarrier(cluster.placement, backoff, this.#id));
+      await repeatUnlessRefused(backoff, () => deleteBarrier(cluster.placement, backoff, this.#id));
     });
   }
 
@@ -204,7 +203,12 @@ export class GcBarrier {
       timestamp: this.#timestamp,
       ttlSeconds: this.#run.gcTtlSeconds,
     };
-    await repeated(backoff, () => setBarrier(this.#cluster.placement, backoff, barrier));
+    await repeatUnlessRefused(backoff, async () => {
+      const attempt = await setBarrier(this.#cluster.placement, backoff, barrier);
+      if (!attempt.ok && isBarrierTooOld(attempt.problem))
+        throw new BackupError("expired", attempt.problem);
+      return attempt;
+    });
   }
 }
 
@@ -214,30 +218,5 @@ export async function bestEffort(work: () => Promise<void>): Promise<void> {
     await work();
   } catch (error) {
     if (!(error instanceof ClientError || error instanceof BackupError)) throw error;
-  }
-}
-
-export function callPd<M extends PdCall["method"]>(
-  { placement }: Cluster,
-  backoff: Backoff,
-  method: M,
-  make: (header: pdpb.RequestHeader) => Extract<PdCall, { method: M }>["request"],
-): Promise<ReplyTo<M>> {
-  return repeated(backoff, () =>
-    placement.attempt(backoff, method, (header) => ({ method, request: make(header) }) as PdCall),
-  );
-}
-
-async function repeated<Response>(
-  backoff: Backoff,
-  ask: () => Promise<Attempt<Response>>,
-): Promise<Response> {
-  for (;;) {
-    const attempt = await ask();
-    if (attempt.ok) return attempt.response;
-    const { code, problem } = attempt;
-    if (isBarrierTooOld(problem)) throw new BackupError("expired", problem);
-    if (code === INVALID_ARGUMENT || code === UNIMPLEMENTED) refuse(problem);
-    await backoff.wait("placement_rpc", problem);
   }
 }

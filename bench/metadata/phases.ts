@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { assert } from "../../engine/base/assert.ts";
 import { EVERYWHERE } from "../../engine/base/range.ts";
 import { ClusterData } from "../../backup/core/cluster-data.ts";
-import { callPd } from "../../backup/core/pd-calls.ts";
+import { callPd } from "../../client/core/pd/calls.ts";
 import { DEFAULT_SIZES, type Run } from "../../backup/core/ports.ts";
 import { Ending } from "../../client/core/calls/signals.ts";
 import { TxnClient } from "../../client/core/txn/txn-client.ts";

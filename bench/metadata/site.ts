@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { EMPTY_KEY } from "../../engine/base/bytes.ts";
 import { buildTag, LATEST_LEVEL } from "../../engine/base/features.ts";
 import { Backoff } from "../../client/core/calls/backoff.ts";
-import { callPd } from "../../backup/core/pd-calls.ts";
+import { callPd } from "../../client/core/pd/calls.ts";
 import { Cluster } from "../../client/core/routing/cluster.ts";
 import { Store } from "../../engine/protocol/gen/metapb.ts";
 import * as pdpb from "../../engine/protocol/gen/pdpb.ts";

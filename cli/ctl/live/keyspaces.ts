@@ -3,7 +3,7 @@ import { isKeyspaceName, KEYSPACE_NAME_RULE } from "../../../engine/base/keyspac
 import { GetAllStoresRequest } from "../../../engine/protocol/gen/pdpb.ts";
 import { CommandError, EXIT } from "../../common/failure.ts";
 import { pdRequest } from "../../common/pd-http.ts";
-import { callPd } from "../../../backup/core/pd-calls.ts";
+import { callPd } from "../../../client/core/pd/calls.ts";
 import { usage } from "./input.ts";
 import { print, table } from "./output.ts";
 import { type Session, type SessionFlags, withSession } from "./session.ts";

@@ -1,5 +1,5 @@
 /** The calls to stores with which `gatherEvidence` asks for their state and their links. */
-import { callPd } from "../../../backup/core/pd-calls.ts";
+import { callPd } from "../../../client/core/pd/calls.ts";
 import type { Probes } from "../../../client/core/redundancy.ts";
 import type { StoreRow } from "../../../engine/placement/admin/dashboard-types.ts";
 import type { StoreFinding } from "../../../engine/placement/admin/redundancy/types.ts";

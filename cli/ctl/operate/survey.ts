@@ -1,6 +1,6 @@
 /** Reads stores, regions and placement rules from the placement leader, for the checks. */
 import { EMPTY_KEY } from "../../../engine/base/bytes.ts";
-import { callPd } from "../../../backup/core/pd-calls.ts";
+import { callPd } from "../../../client/core/pd/calls.ts";
 import { rulesInForce } from "../../../engine/placement/admin/redundancy/rules.ts";
 import type { KnownRegion } from "../../../engine/placement/admin/redundancy/types.ts";
 import { SURVEY_PAGE_REGIONS } from "../../../engine/placement/calls/region.ts";
