@@ -1,6 +1,7 @@
 /**
  * A store repeats a job that has failed, so clients do not notice one that fails or runs again
- * needlessly. A job may fail only because of its disk, and each repetition needs a cause.
+ * needlessly. A job may fail only because of its disk. When to repeat it is the store's choice, but
+ * not while nothing has changed that could let it succeed.
  */
 import type { Ticket } from "../../../engine/base/ids.ts";
 import type { TreeState } from "../../../engine/storage/lsm/state.ts";
@@ -12,10 +13,9 @@ import { on } from "../../kernel/run-state.ts";
 import type { Machine, World } from "../../kernel/world.ts";
 import { expectedFailures } from "../failures.ts";
 import { type Problem, verify } from "../published-step.ts";
-import type { TableDamage } from "../../../engine/storage/table/types.ts";
 
-/** After a failed write, a store waits this long unless it freezes a memtable. */
-const RETRY_MS = 1000;
+/** A disk may accept a write later. A store that asks again sooner than this is in a busy loop. */
+const BUSY_LOOP_MS = 100;
 
 /** What the check needs of one step of a store. */
 export interface JobStep {
@@ -26,11 +26,11 @@ export interface JobStep {
   readonly effects: readonly StoreEffect[];
 }
 
-/** One run of a job. It begins and ends at the numbers of two steps. */
+/** One run of a job. `began` is the number of a step. */
 interface Run {
   readonly type: Job["type"];
   readonly began: number;
-  end?: { readonly step: number; readonly atMs: number; readonly failure: JobFailure | undefined };
+  end?: { readonly atMs: number; readonly failure: JobFailure | undefined };
 }
 
 /** The jobs of one process. */
@@ -41,11 +41,9 @@ export class JobLog {
   /** The last flush of each memtable, and the last compaction of each table by its number. */
   readonly #flushes = new WeakMap<object, Run>();
   readonly #compactions = new Map<number, Run>();
-  /** Failed reads that the store has repeated since. */
-  readonly #reread = new WeakSet<TableDamage>();
   #step = 0;
-  /** The last steps that froze a memtable, installed a snapshot, or may have covered damage. */
-  readonly #last = { freeze: 0, snapshot: 0, cover: 0 };
+  /** The last steps that changed the layers or cleared damage, and that installed a snapshot. */
+  readonly #last = { change: 0, snapshot: 0 };
 
   constructor(isHarmed: (file: string) => boolean, report: (problem: Problem) => void) {
     this.#isHarmed = isHarmed;
@@ -65,15 +63,13 @@ export class JobLog {
 
   #noteCauses(before: TreeState, after: TreeState): void {
     const last = this.#last;
-    for (const [table, damage] of before.damaged)
-      if (!after.damaged.has(table)) this.#reread.add(damage);
+    for (const table of before.damaged.keys())
+      if (!after.damaged.has(table)) last.change = this.#step;
     if (before.layers === after.layers) return;
-    if (after.layers.some((layer) => !before.layers.includes(layer))) last.freeze = this.#step;
-    for (const layer of before.layers) {
-      if (after.layers.includes(layer)) continue;
-      last.cover = this.#step;
-      if (layer.type === "ingested" && layer.replaces !== undefined) last.snapshot = this.#step;
-    }
+    const gone = before.layers.filter((layer) => !after.layers.includes(layer));
+    if (gone.length > 0 || after.layers.length > before.layers.length) last.change = this.#step;
+    if (gone.some((layer) => layer.type === "ingested" && layer.replaces !== undefined))
+      last.snapshot = this.#step;
   }
 
   #onBegun(ticket: Ticket, job: Job, nowMs: number): void {
@@ -102,13 +98,12 @@ export class JobLog {
       const isDiscarded = type === "compaction" && last.snapshot >= began;
       return isDiscarded ? undefined : "although the last job has succeeded";
     }
+    if (last.change >= began) return undefined;
     const { damage } = end.failure;
-    if (damage !== undefined) {
-      const mayPass = damage.table !== table || last.cover >= began || this.#reread.has(damage);
-      return mayPass ? undefined : "although nothing has covered its damage";
-    }
-    const isDue = nowMs >= end.atMs + RETRY_MS || last.freeze >= end.step;
-    return isDue ? undefined : `only ${Math.round(nowMs - end.atMs)} ms after a failed write`;
+    if (damage !== undefined)
+      return damage.table === table ? "although nothing has covered its damage" : undefined;
+    if (nowMs >= end.atMs + BUSY_LOOP_MS) return undefined;
+    return `only ${Math.round(nowMs - end.atMs)} ms after a failed write`;
   }
 
   #onDone(ticket: Ticket, { tables }: JobResult, nowMs: number): void {
@@ -131,7 +126,7 @@ export class JobLog {
   #end(ticket: Ticket, atMs: number, failure?: JobFailure): Run | undefined {
     const run = this.#running.get(ticket);
     this.#running.delete(ticket);
-    if (run !== undefined) run.end = { step: this.#step, atMs, failure };
+    if (run !== undefined) run.end = { atMs, failure };
     return run;
   }
 }

@@ -63,12 +63,12 @@ test("a job that has not failed is repeated only for a kept table or after a sna
   assert.match(verdict(SNAPSHOT, compaction(1, 2), done(2), compaction(1)), "has succeeded");
 });
 
-test("a failed write is repeated after a second or a new memtable", () => {
+test("a failed write is repeated after a pause or a new memtable", () => {
   const full = failed("no_space");
   for (const job of [FLUSH, compaction(1)]) {
-    assert.is(verdict(job, full, { ...job, nowMs: 1000 }), "accepted");
+    assert.is(verdict(job, full, { ...job, nowMs: 100 }), "accepted");
     assert.is(verdict(job, full, FREEZE, job), "accepted");
-    assert.match(verdict(job, FREEZE, full, { ...job, nowMs: 999 }), "only 999 ms after");
+    assert.match(verdict(FREEZE, job, full, { ...job, nowMs: 99 }), "only 99 ms after");
   }
 });
 
@@ -79,15 +79,13 @@ test("a damaged table is compacted again only if something may cover the damage"
   assert.match(verdict(SNAPSHOT, compaction(1), DAMAGE, compaction(1)), "nothing has covered");
 });
 
-test("a table that reads again excuses one more compaction, and only of that table", () => {
+test("a table that reads again excuses one more compaction", () => {
   const damage = { table: 1 };
   const failure = [compaction(1), failed("corrupt", { file: "harmed", damage })];
   const before = { ...TREE, damaged: new Map([[1, damage]]) };
-  const other = { ...TREE, damaged: new Map([[2, { table: 2 }]]) };
   const retryAfter = (...steps: object[]): string => verdict(...failure, ...steps, compaction(1));
   assert.is(retryAfter({ before }), "accepted");
   assert.match(retryAfter({ before, after: { ...before } }), "nothing has covered");
-  assert.match(retryAfter({ before: other }), "nothing has covered");
   assert.match(retryAfter({ before }, compaction(1), DAMAGE), "nothing has covered");
 });
 
