@@ -28,3 +28,7 @@ export function takeTicket(turn: BaseTurn): Ticket {
   turn.lastTicket = nextTicket(ticket);
   return ticket;
 }
+
+/** When a periodic timer is due. A period of 0 turns it off. */
+export const dueAt = (lastAt: number, periodMs: number): number =>
+  periodMs === 0 ? Infinity : lastAt + periodMs;

@@ -57,29 +57,41 @@ import { tickDamage } from "./disk/damage.ts";
 import { tickRepairs } from "./verification/repair.ts";
 import { tickVerification } from "./verification/pass.ts";
 
-/** `idle-ticks.ts` must know when each subsystem has work. */
+/**
+ * A subsystem that is added here also tells `idle-ticks.ts` when it has work. The comments give the
+ * order that matters.
+ */
 export function onTick(
   turn: StoreTurn,
   skipped: number,
   isBusy: boolean,
   processor: Processor,
 ): void {
+  // A pause of this process must be discounted before any timeout is judged.
   const sinceTickMs = discountStall(turn, skipped);
+
+  // Memory and the disk. Later steps decide by these measurements.
   measureUsage(turn);
   if (isMemoryLow(turn)) truncateFlushedLogs(turn);
   retryWrites(turn);
   tickDamage(turn);
   tickRepairs(turn);
   tickIdle(turn);
+
+  // The bulk rate reads the events of the flow, which `sumFlow` then clears.
   adjustBulkRate(turn, isBusy);
   sumFlow(turn);
   inspectDisk(turn, turn.before.waiters);
   if (turn.load.health.read?.isHung === true) redirectDiskWaiters(turn, turn.before.waiters);
+
+  // Raft. Only replicas that are awake are ticked, so stalled ones are woken first.
   checkReplication(turn);
   pollSettledLeaders(turn);
   tickReplicas(turn);
   tickWakeQueue(turn, sinceTickMs);
   tickDrain(turn);
+
+  // The timeouts and retries of requests.
   limitSnapshots(turn);
   turn.tables.reads.expire(turn.now.monotonicMs);
   tickImports(turn);
@@ -87,6 +99,8 @@ export function onTick(
   tickMemoryLocks(turn);
   tickDetector(turn);
   tickDestructions(turn);
+
+  // Reports and calls to PD, which then show the roles after this tick.
   tickResolvedTs(turn);
   if (turn.pd.registration.type === "joined") {
     tickOracle(turn);
@@ -101,6 +115,8 @@ export function onTick(
   }
   tickLeases(turn);
   tickFeeds(turn);
+
+  // Background work, in batches.
   tickGc(turn);
   tickSpace(turn);
   tickVerification(turn);

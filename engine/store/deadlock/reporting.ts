@@ -45,6 +45,9 @@ export function reportLockWaits(turn: DeadlockTurn): void {
   else reportTo(turn, store, begun, ended);
 }
 
+export const hasDetectorWork = ({ deadlock }: Pick<DeadlockTurn, "deadlock">): boolean =>
+  !isIdle(deadlock.detector);
+
 export function tickDetector(turn: DeadlockTurn): void {
   const { now } = turn;
   const { detector, reporting } = turn.deadlock;

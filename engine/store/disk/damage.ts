@@ -63,6 +63,9 @@ function clearOwnerless(turn: DiskTurn, damage: TableDamage): void {
   for (const { start, end } of ownerless(turn, damage)) clearRange(turn, start, end);
 }
 
+export const hasDamageWork = ({ disk, storage }: Pick<DiskTurn, "disk" | "storage">): boolean =>
+  disk.rereadAt < Infinity || storage.tree.damaged.size + storage.tree.verifying.damage.length > 0;
+
 export function tickDamage(turn: DiskTurn): void {
   const { disk, now } = turn;
   const { damaged } = turn.storage.tree;

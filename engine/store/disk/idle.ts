@@ -4,6 +4,9 @@ import type { DiskTurn } from "./turn.ts";
 
 const IDLE_MS = 2000;
 
+export const hasRestAhead = ({ disk }: Pick<DiskTurn, "disk">): boolean =>
+  !disk.idle.notified || disk.idle.loggedBytes !== disk.loggedBytes;
+
 export function tickIdle(turn: DiskTurn): void {
   const { now } = turn;
   const { loggedBytes, idle } = turn.disk;

@@ -167,6 +167,8 @@ function deregister(turn: FeedTurn, ticket: Ticket, request: ChangeDataRequest):
     subscriptions.removeSubscription(turn, one);
 }
 
+export const hasFeedWork = ({ feeds }: Pick<FeedTurn, "feeds">): boolean => feeds.streams.size > 0;
+
 /** A client that accepts nothing loses the subscriptions that wait for it, and their memory. */
 export function tickFeeds(turn: FeedTurn): void {
   limitUnconfirmed(turn);

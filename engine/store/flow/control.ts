@@ -26,6 +26,7 @@ import { enqueue, itemsOf, queueOf } from "../../base/queue.ts";
 import { fullStoreInQuorum } from "./disk-full.ts";
 import type { FlowTurn } from "./turn.ts";
 import { measureFreeSpace } from "../disk/io.ts";
+import type { StoreConfig } from "../types.ts";
 
 /** The flow control decision for this step. */
 export function throttlingOf(turn: FlowTurn): Throttling {
@@ -61,6 +62,12 @@ export function memoryBytes(turn: FlowTurn): number {
 /** True when optional data, such as retained log entries, should be dropped. */
 export const isMemoryLow = (turn: FlowTurn): boolean =>
   memoryBytes(turn) >= 0.75 * turn.storeConfig.throttle.memoryBytes;
+
+export const hasFlowWork = (
+  { flow, disk }: Pick<FlowTurn, "flow" | "disk">,
+  config: StoreConfig,
+): boolean =>
+  flow.queue.length + flow.fullStores.size > 0 || disk.freeBytes < config.throttle.reserveBytes;
 
 /** Samples disk and memory usage once per tick. */
 export function measureUsage(turn: FlowTurn): void {

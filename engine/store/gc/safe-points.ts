@@ -19,6 +19,13 @@ import { startProbes } from "./probes.ts";
 import { startGcRound } from "./worker.ts";
 import { type KeyspaceSafePoints, mergeSafePoints } from "../../base/keyspace.ts";
 import type { GcTurn } from "./turn.ts";
+import type { StoreConfig } from "../types.ts";
+
+export const lacksSafePoint = ({ safePoint }: Pick<GcTurn, "safePoint">): boolean =>
+  safePoint === undefined;
+
+export const safePointsDueAt = ({ gc }: Pick<GcTurn, "gc">, config: StoreConfig): number =>
+  gc.polledAt + config.collection.pollMs;
 
 /** Polls every `pollMs`, and at every tick until the first response. */
 export function pollSafePoints(turn: GcTurn): void {

@@ -1,5 +1,5 @@
 /** Sends store and region heartbeats. */
-import type { Processor } from "../types.ts";
+import type { Processor, StoreConfig } from "../types.ts";
 import type { PeerId, RegionId } from "../../base/ids.ts";
 import { type Peer, PeerRole } from "../../protocol/gen/metapb.ts";
 import {
@@ -37,6 +37,9 @@ import { checkMembership } from "../replicas/membership.ts";
 import { assert } from "../../base/assert.ts";
 import { withoutGaps } from "../../region/feed-gaps.ts";
 import { replicasToRepair } from "../disk/latent-damage.ts";
+
+export const heartbeatDueAt = ({ pd }: Pick<HeartbeatsTurn, "pd">, config: StoreConfig): number =>
+  pd.heartbeatAt + config.storeHeartbeatMs;
 
 /** Sends the heartbeats that are due. `isBusy` tells PD that the store is overloaded. */
 export function report(turn: HeartbeatsTurn, isBusy: boolean, processor: Processor): void {

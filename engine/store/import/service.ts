@@ -130,6 +130,13 @@ export function collectBatchReplies(turn: ImportTurn): void {
   if (turn.imports.jobs.some((job) => isRunnable(turn, job))) turn.effects.push({ type: "yield" });
 }
 
+export const hasImportWork = ({
+  imports,
+  storage,
+}: Pick<ImportTurn, "imports" | "storage">): boolean =>
+  imports.jobs.length + imports.uploads.length + imports.incoming.length > 0 ||
+  imports.resends.length + storage.tree.staged.length > 0;
+
 export function tickImports(turn: ImportTurn): void {
   tickSending(turn);
   tickResends(turn);

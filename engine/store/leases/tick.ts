@@ -34,6 +34,34 @@ const LATE_CHECK_TIMEOUTS = 5;
 const PASS_SHARE = 1 / 3;
 const MIN_VISITS = 32;
 
+export const hasLeaseWork = ({
+  leases,
+  resolver,
+}: Pick<LeasesTurn, "leases" | "resolver">): boolean =>
+  leases.polls.size + leases.slots.size + leases.silent.length > 0 ||
+  (leases.failover.after ?? leases.check.after ?? leases.report.after) !== undefined ||
+  leases.isFailoverDue ||
+  leases.report.startedAt < leases.fullReportAt ||
+  leases.resolveFrom !== 0 ||
+  leases.checkedTs !== resolver.ts;
+
+export function leasesDueAt(
+  { leases, promises }: Pick<LeasesTurn, "leases" | "promises">,
+  { contacts }: LeasesTurn["replicas"]["activity"],
+  config: StoreConfig,
+): number {
+  const { heartbeatMs, electionMs } = config.region.raft;
+  let heardAt = Infinity;
+  for (const { seenAt } of contacts.values()) heardAt = Math.min(heardAt, seenAt);
+  return Math.min(
+    heardAt + electionMs,
+    leases.keepaliveAt + heartbeatMs,
+    leases.check.startedAt + (config.hibernation?.checkMs ?? 0),
+    leases.report.startedAt + reportPeriodMs(config),
+    promises.earlierUntil > leases.tickedAt! ? promises.earlierUntil : Infinity,
+  );
+}
+
 export function tickLeases(turn: LeasesTurn): void {
   tickPromises(turn);
   const { hibernation: config, tickMs } = turn.storeConfig;
@@ -134,7 +162,7 @@ function resolveChangedLeaders(turn: LeasesTurn): void {
   pollFollowers(turn, unleased, ts);
 }
 
-export const reportPeriodMs = ({ regionHeartbeatMs }: StoreConfig): number =>
+const reportPeriodMs = ({ regionHeartbeatMs }: StoreConfig): number =>
   HEARTBEAT_INTERVALS * regionHeartbeatMs;
 
 function sendHeartbeats(turn: LeasesTurn): void {

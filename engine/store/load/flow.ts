@@ -23,6 +23,9 @@ const HYSTERESIS = 0.8;
 const LIGHT_FRACTION = 0.4;
 const LIGHT_MS = 60_000;
 
+export const hasUnsummedFlow = ({ load }: Pick<LoadTurn, "load">): boolean =>
+  load.events !== undefined;
+
 export function sumFlow(turn: LoadTurn): void {
   const { events: newest, window, health } = turn.load;
   if (newest === undefined) return;

@@ -18,6 +18,18 @@ const DOUBLING_TIMEOUTS = 3;
 const MAX_SCORE = 100;
 const MAX_INTERVALS = 3;
 
+export function hasInspectionWork(
+  { load, disk }: Pick<LoadTurn, "load" | "disk">,
+  waiters: Waiters,
+): boolean {
+  const { slowScore, timeouts, read, write } = load.health;
+  return (
+    disk.unsynced.length + waiters.byKind.size + timeouts > 0 ||
+    slowScore > 1 ||
+    (read ?? write) !== undefined
+  );
+}
+
 export function inspectDisk(turn: LoadTurn, waiters: Waiters): void {
   const { events, window, health } = turn.load;
   const inspectedAt = turn.now.monotonicMs;

@@ -11,6 +11,7 @@ import { callPd, isPdCallPending } from "./calls.ts";
 import { header } from "./header.ts";
 import type { PdState } from "./state.ts";
 import type { PdTurn } from "./turn.ts";
+import { dueAt } from "../context.ts";
 
 const PURPOSE = { type: "access_policy" } as const;
 
@@ -22,6 +23,9 @@ export function currentPolicy(
   const { policy, confirmedAt } = pd.access;
   return monotonicMs - confirmedAt < (config.permissions?.maxAgeMs ?? 0) ? policy : undefined;
 }
+
+export const accessPolicyDueAt = ({ pd }: Pick<PdTurn, "pd">, config: StoreConfig): number =>
+  dueAt(pd.access.askedAt, config.permissions?.pollMs ?? 0);
 
 export function pollAccessPolicy(turn: PdTurn): void {
   const { permissions } = turn.storeConfig;

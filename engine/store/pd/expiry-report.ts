@@ -24,10 +24,12 @@ export function noteExpiry(turn: PdTurn): void {
   reportExpiry(turn);
 }
 
+export const hasExpiryToReport = ({ pd }: Pick<PdTurn, "pd">): boolean =>
+  pd.registration.type === "joined" && pd.registration.expiry === "seen";
+
 /** Runs at every tick, until PD has accepted the report. */
 export function reportExpiry(turn: PdTurn): void {
-  const { registration } = turn.pd;
-  if (registration.type !== "joined" || registration.expiry !== "seen") return;
+  if (!hasExpiryToReport(turn)) return;
   const store = { ...describeStore(turn), hasExpiry: true };
   const request = PutStoreRequest.make({ header: header(turn), store });
   callPdOnce(turn, { type: "expiry_report" }, { method: "PutStore", request });

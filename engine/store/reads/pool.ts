@@ -213,6 +213,9 @@ function backlogOf(turn: ReadsTurn, tasks: readonly ReadTask[]): ReadBacklog {
   return { small, large: ready.length - small };
 }
 
+export const hasReadWork = ({ readPool }: Pick<ReadsTurn, "readPool">): boolean =>
+  readPool.tasks.length + readPool.writes.length > 0;
+
 /** At every tick: fails the oldest reads if their snapshots hold too much memory. */
 export function limitSnapshots(turn: ReadsTurn): void {
   const { tasks, pinned } = turn.readPool;

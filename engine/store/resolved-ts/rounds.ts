@@ -39,6 +39,7 @@ import { stackView } from "../../storage/lsm/reading/view.ts";
 import type { ResolverTurn } from "./turn.ts";
 import { raiseMaxTs } from "../timestamps/max-ts.ts";
 import { assert } from "../../base/assert.ts";
+import type { StoreConfig } from "../types.ts";
 
 /** The lock entries scanned per step, and the cost of starting a region in the same unit. */
 const LOCKS_AT_ONCE = 2048;
@@ -50,7 +51,15 @@ const REGION_COST = 8;
  */
 export const ABANDONED_MS = 60_000;
 /** A store without rounds still receives timestamps. It forgets removed replicas this often. */
-export const PRUNE_MS = 5000;
+const PRUNE_MS = 5000;
+
+export const hasResolverWork = ({ resolver }: Pick<ResolverTurn, "resolver">): boolean =>
+  resolver.scans.length > 0;
+
+export const resolverDueAt = (
+  { resolver }: Pick<ResolverTurn, "resolver">,
+  config: StoreConfig,
+): number => Math.min(resolver.reportAt, resolver.askedAt + (config.resolveMs || PRUNE_MS));
 
 export function tickResolvedTs(turn: ResolverTurn): void {
   continueScans(turn);

@@ -170,6 +170,10 @@ export function hasExclusiveWaiter({ scheduler }: SchedulerTurn, key: Key): bool
   });
 }
 
+export const hasSchedulerWork = ({ scheduler }: Pick<SchedulerTurn, "scheduler">): boolean =>
+  scheduler.running.size + scheduler.waitQueues.size + scheduler.destroying.size > 0 ||
+  scheduler.rawDeletions.length > 0;
+
 export function tickWaiters(turn: SchedulerTurn, retry: (running: Running) => void): void {
   const { scheduler, now } = turn;
   if (scheduler.waitQueues.size === 0) return;

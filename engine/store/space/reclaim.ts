@@ -12,9 +12,11 @@ import { isCatchingUp, periodMs, tableBytesOf, tickCatchUp } from "./catch-up.ts
 import { limitLog } from "./log-limit.ts";
 import { truncateFlushedLogs, untruncatedReplicas } from "./log-retention.ts";
 import { continueSampling, startSampling } from "./obsolete-data.ts";
-import { deleteExpired } from "./ttl.ts";
+import { deleteExpired, FULL_SCAN_MS } from "./ttl.ts";
 import type { SpaceTurn } from "./turn.ts";
 import { rawSeconds } from "../timestamps/raw-clock.ts";
+import type { StoreConfig } from "../types.ts";
+import { dueAt } from "../context.ts";
 
 /** A store flushes at least once in this many checks. */
 const CHECKS_PER_FLUSH = 6;
@@ -24,6 +26,17 @@ const KEPT_MEMTABLE_BYTES = 1 << 20;
 const FULL_CHECK_MS = 1000;
 /** The share of free space that merges may fill. The log and flushes need the rest. */
 const MERGE_SHARE = 3 / 4;
+
+export const hasSpaceWork = ({ space, storage }: Pick<SpaceTurn, "space" | "storage">): boolean =>
+  storage.tree.lacksSpace ||
+  space.ttl.tables.length > 0 ||
+  (space.startedAt ?? space.ttl.rest) !== undefined;
+
+export const spaceDueAt = ({ space }: Pick<SpaceTurn, "space">, config: StoreConfig): number =>
+  Math.min(
+    dueAt(space.checkedAt, config.space.checkMs),
+    dueAt(space.ttl.fullScanAt, config.region.raw.ttlEnabled ? FULL_SCAN_MS : 0),
+  );
 
 export function tickSpace(turn: SpaceTurn): void {
   const { checkMs } = turn.storeConfig.space;

@@ -15,11 +15,12 @@ import { stackOf } from "../../storage/state.ts";
 import { bytesOf, keysOf, middleKey, splitKeysBySize, sumOf } from "./split-keys.ts";
 import { askForIds, isSplitting, keepsRawSplitKeys } from "./propose.ts";
 import { regionData } from "./whole-keys.ts";
-import type { SizeLimit, SplitConfig } from "../types.ts";
+import type { SizeLimit, SplitConfig, StoreConfig } from "../types.ts";
 import { reportSoon } from "../pd/report-soon.ts";
 import type { SplitTurn } from "./turn.ts";
 import type { RegionSize } from "./state.ts";
 import { UncompressedBytes } from "../../base/sizes.ts";
+import { dueAt } from "../context.ts";
 
 /**
  * A split invalidates a snapshot, so it waits up to this many rounds for one, as in TiKV. A region
@@ -49,6 +50,12 @@ export function unsplittableRegions(turn: SplitTurn): readonly UnsplittableRegio
   }
   return found;
 }
+
+export const hasSizeWork = ({ sizes }: Pick<SplitTurn, "sizes">): boolean =>
+  sizes.done !== undefined;
+
+export const sizesDueAt = ({ sizes }: Pick<SplitTurn, "sizes">, config: StoreConfig): number =>
+  dueAt(sizes.begunAt, config.split.checkMs);
 
 /** Continues the round, or starts one when it is due. `skipped` ticks preceded this one. */
 export function measureRegions(turn: SplitTurn, skipped: number): void {

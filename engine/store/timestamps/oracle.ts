@@ -25,6 +25,7 @@ import type { TimestampsTurn } from "./turn.ts";
 import { MAX_READ_BYTES, readsAfter, withRead } from "./recent-reads.ts";
 import type { Oracle, OracleWaiter } from "./state.ts";
 import { setRawClock } from "./raw-clock.ts";
+import type { StoreConfig } from "../types.ts";
 
 /** Bounds on the number and age of unverified timestamps. */
 const MAX_UNVERIFIED = 64;
@@ -38,11 +39,20 @@ const WAIT_MS = 1000;
 /** Corresponds to the year 3084. */
 const IMPOSSIBLE_TS = (1n << 63n) as Timestamp;
 
+export const hasOracleWork = (turn: Pick<TimestampsTurn, "timestamps" | "pd">): boolean =>
+  turn.timestamps.oracle.sample === undefined ||
+  turn.timestamps.waiters.length > 0 ||
+  isOracleBehind(turn);
+
+export const oracleDueAt = (
+  { timestamps: { oracle } }: Pick<TimestampsTurn, "timestamps">,
+  config: StoreConfig,
+): number => Math.max(oracle.askedAt, oracle.sample?.askedAt ?? -Infinity) + config.maxTs.syncMs;
+
 /** Samples the oracle every `syncMs`, and at every tick until the first response. */
 export function tickOracle(turn: TimestampsTurn): void {
-  const { oracle, waiters } = turn.timestamps;
-  const isNeeded = oracle.sample === undefined || waiters.length > 0 || isOracleBehind(turn);
-  if (isNeeded || sinceSampleMs(turn) >= turn.storeConfig.maxTs.syncMs) requestSample(turn);
+  if (hasOracleWork(turn) || sinceSampleMs(turn) >= turn.storeConfig.maxTs.syncMs)
+    requestSample(turn);
 }
 
 const sinceSampleMs = ({ timestamps: { oracle }, now }: TimestampsTurn): number =>

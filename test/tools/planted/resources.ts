@@ -159,7 +159,7 @@ export const RESOURCE_BUGS: readonly PlantedBug[] = [
     tier: 1,
     edits: [
       {
-        file: "engine/store/idle-ticks.ts",
+        file: "engine/store/leases/tick.ts",
         find: "leases.keepaliveAt + heartbeatMs,",
         replace: "leases.keepaliveAt + 10 * heartbeatMs,",
       },
