@@ -332,12 +332,12 @@ async function withTarget<T>(
 
 /** Rules and labels name key ranges, so they fit only if every key returns to its place. */
 function isWholeCluster(
-  backup: Stored,
+  stored: Stored,
   request: Pick<PartsRequest, "range" | "addPrefix" | "keyspace" | "fromKeyspace">,
 ): boolean {
   const { range, addPrefix, keyspace, fromKeyspace } = request;
-  const hasAllKeyspaces = backup.keyspace === undefined || (keyspace ?? fromKeyspace) === undefined;
-  return isOfWholeCluster(backup) && range === undefined && addPrefix === "" && hasAllKeyspaces;
+  const hasAllKeyspaces = stored.keyspace === undefined || (keyspace ?? fromKeyspace) === undefined;
+  return isOfWholeCluster(stored) && range === undefined && addPrefix === "" && hasAllKeyspaces;
 }
 
 /** How to get what only `flag` restores. A repeated `--replace` would undo the writes since. */

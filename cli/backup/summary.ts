@@ -49,8 +49,8 @@ export function printBackup(
     ...totalsOf(chains),
     ...(parts.length > 0 && {
       parts: parts.map((part) => {
-        const [{ mode, keyspace, cf }] = part;
-        return { mode, keyspace, cf, ...totalsOf([part]) };
+        const [own] = part;
+        return { mode: own.mode, keyspace: own.keyspace, cf: own.cf, ...totalsOf([part]) };
       }),
     }),
     verified: flags.verify === true || flags.verifyOnly === true,

@@ -129,17 +129,19 @@ export function addRuns(program: Command, { scenarios, host, end }: Simulator): 
     if (isSeveral && one !== undefined) return refuse(`--${one} needs a single scenario`);
     if (given(CAMPAIGN) !== undefined) {
       const first = firstSeedOf(host.campaigns.build());
-      const weights = Object.fromEntries(loaded.map((one) => [one.name, one.weight ?? 1]));
+      const weights = Object.fromEntries(loaded.map((each) => [each.name, each.weight ?? 1]));
       const earlyRuns = (source: string): number =>
         defaults.includes(source) ? EARLY_RUNS : Number(timed.includes(source));
-      const early = Object.fromEntries(chosen.map((one, i) => [one, earlyRuns(sources[i]!)]));
+      const early = Object.fromEntries(chosen.map((each, i) => [each, earlyRuns(sources[i]!)]));
       const reserve = name === ALL ? 1 : RESERVE;
       const campaign = { ...campaignOf(chosen, flags, first, refuse), weights, early, reserve };
       return runCampaign(campaign, hostFor(host, loaded));
     }
     if (name === undefined || isSeveral || given(MANY) !== undefined) {
       // A deployment runs long, and without code of the user's it has no new way to differ.
-      const unrepeated = loaded.flatMap((one) => (one.deployment && !one.driver ? one.name : []));
+      const unrepeated = loaded.flatMap((each) =>
+        each.deployment && !each.driver ? each.name : [],
+      );
       const areFiles = sources.every(isScenarioFile);
       const batch = { ...batchOf(chosen, flags, refuse), areFiles, unrepeated };
       if (flags.neverRun === undefined) return runBatch(batch, host);

@@ -3,7 +3,7 @@
  * element has a declared type, because the encoding sorts by type first: all integers come before
  * 0.5.
  */
-import { hasPrefix, type Key, keyToBytes } from "../../engine/base/bytes.ts";
+import { hasPrefix, type Key as PackedKey, keyToBytes } from "../../engine/base/bytes.ts";
 import { misuse } from "../core/arguments.ts";
 import {
   BIGINT_FORMAT,
@@ -57,7 +57,7 @@ const FORMATS: Readonly<Record<ElementType, ElementFormat>> = {
 
 /** The keys with a given prefix and given element types. */
 export class TupleFormat {
-  readonly #prefix: Key;
+  readonly #prefix: PackedKey;
   readonly #formats: readonly ElementFormat[];
   /** For errors. */
   readonly #types: string;
@@ -81,18 +81,18 @@ export class TupleFormat {
           .find((packed) => packed !== undefined) ??
         misuse(`prefix[${i}]`, "a string, a number, a bigint, a boolean or a Uint8Array", element),
     );
-    this.#prefix = (base + elements.join("")) as Key;
+    this.#prefix = (base + elements.join("")) as PackedKey;
   }
 
   /** A whole key. */
-  packKey(key: unknown): Key {
+  packKey(key: unknown): PackedKey {
     if (!Array.isArray(key) || key.length !== this.#formats.length)
       misuse("key", `an array ${this.#types}`, key);
     return this.packLeading(key, "key");
   }
 
   /** A key or its leading elements. `name` is for errors. */
-  packLeading(elements: unknown, name: string): Key {
+  packLeading(elements: unknown, name: string): PackedKey {
     if (!Array.isArray(elements) || elements.length > this.#formats.length)
       misuse(name, `an array with leading elements of ${this.#types}`, elements);
     let packed: string = this.#prefix;
@@ -100,7 +100,7 @@ export class TupleFormat {
       const { pack, expected } = this.#formats[i]!;
       packed += pack(elements[i]) ?? misuse(`${name}[${i}]`, expected, elements[i]);
     }
-    return packed as Key;
+    return packed as PackedKey;
   }
 
   /** As `packLeading`, in bytes. */
@@ -109,7 +109,7 @@ export class TupleFormat {
   }
 
   /** Undefined unless `key` is exactly what `packKey` makes of some elements. */
-  unpackKey(key: Key): readonly unknown[] | undefined {
+  unpackKey(key: PackedKey): readonly unknown[] | undefined {
     if (!hasPrefix(key, this.#prefix)) return undefined;
     const cursor = { key, at: this.#prefix.length };
     const elements = Array<unknown>(this.#formats.length);
@@ -126,4 +126,4 @@ export class TupleFormat {
  * The least key above all keys that begin with the tuple `packed`. No element begins with 0xff, and
  * a longer string that continues with a zero byte does.
  */
-export const afterTuple = (packed: Key): Key => `${packed}\xff` as Key;
+export const afterTuple = (packed: PackedKey): PackedKey => `${packed}\xff` as PackedKey;

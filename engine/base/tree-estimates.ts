@@ -26,7 +26,7 @@ export function estimateCounts<V>(
 ): readonly CountEstimate[] {
   const estimates: CountEstimate[] = [];
   const upper = end === EMPTY_KEY ? undefined : end;
-  if (tree.size > 0) divide(tree.root, tree.size, EMPTY_KEY, start, upper, most, estimates);
+  if (tree.size > 0) divide(tree.root, tree.size, EMPTY_KEY, start, upper, { most, estimates });
   return estimates;
 }
 
@@ -40,9 +40,9 @@ function divide<V>(
   first: Key,
   start: Key | undefined,
   end: Key | undefined,
-  most: number,
-  estimates: CountEstimate[],
+  into: { readonly most: number; readonly estimates: CountEstimate[] },
 ): void {
+  const { most, estimates } = into;
   if (node.isLeaf) {
     const to = end === undefined ? countOf(node) : lowerBound(node, end);
     const step = Math.max(1, Math.floor(most));
@@ -68,8 +68,7 @@ function divide<V>(
       i === 0 ? first : separatorAt(node, i - 1),
       i === from ? start : undefined,
       i === to ? end : undefined,
-      most,
-      estimates,
+      into,
     );
   }
 }

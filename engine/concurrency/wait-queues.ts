@@ -82,32 +82,32 @@ export function wake(
 
 /** Removes the waiters whose delayed wake-up or timeout is due. */
 export function due(queues: WaitQueues, nowMs: number): Woken {
-  const waiters: Waiter[] = [];
+  const woken: Waiter[] = [];
   let left = queues;
   for (const [key, queue] of tree.entries(queues)) {
     const staying = queue.filter(({ until, retryAt }) => until > nowMs && retryAt > nowMs);
     if (staying.length === queue.length) continue;
-    for (const waiter of queue) if (!staying.includes(waiter)) waiters.push(waiter);
+    for (const waiter of queue) if (!staying.includes(waiter)) woken.push(waiter);
     left = withQueue(left, key, staying);
   }
-  return waiters.length === 0 ? { queues, waiters: NOBODY } : { queues: left, waiters };
+  return woken.length === 0 ? { queues, waiters: NOBODY } : { queues: left, waiters: woken };
 }
 
 /** Removes the waiters that `leave` selects. */
 export function remove(queues: WaitQueues, leave: (waiter: Waiter) => boolean): Woken {
-  const waiters: Waiter[] = [];
+  const woken: Waiter[] = [];
   let left = queues;
   for (const [key, queue] of tree.entries(queues)) {
     const leaving = queue.filter(leave);
     if (leaving.length === 0) continue;
-    waiters.push(...leaving);
+    woken.push(...leaving);
     left = withQueue(
       left,
       key,
       queue.filter((waiter) => !leaving.includes(waiter)),
     );
   }
-  return { queues: left, waiters };
+  return { queues: left, waiters: woken };
 }
 
 const withQueue = (queues: WaitQueues, key: Key, queue: readonly Waiter[]): WaitQueues =>

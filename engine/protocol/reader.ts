@@ -41,12 +41,12 @@ export const MAX_REQUEST_FIELDS: number = 1 << 21;
 const ANY_FIELDS = 0x3fff_ffff;
 
 export function createReader(
-  bytes: Uint8Array,
+  buffer: Uint8Array,
   maxFields: number = ANY_FIELDS,
   maxDepth: number = MAX_DEPTH,
 ): Reader {
   return {
-    bytes,
+    bytes: buffer,
     buffer: undefined,
     at: 0,
     failure: undefined,
@@ -107,9 +107,9 @@ export function leave(r: Reader): void {
  * as protobuf says.
  */
 export function uint32(r: Reader): number {
-  const { bytes, at } = r;
-  if (at < bytes.length) {
-    const first = bytes[at]!;
+  const { bytes: buffer, at } = r;
+  if (at < buffer.length) {
+    const first = buffer[at]!;
     if (first < 0x80) {
       r.at = at + 1;
       return first;
@@ -122,19 +122,19 @@ export function uint32(r: Reader): number {
 export const int32 = (r: Reader): number => uint32(r) | 0;
 
 export function bool(r: Reader): boolean {
-  const { bytes, at } = r;
-  if (at < bytes.length && bytes[at]! < 0x80) {
+  const { bytes: buffer, at } = r;
+  if (at < buffer.length && buffer[at]! < 0x80) {
     r.at = at + 1;
-    return bytes[at] !== 0;
+    return buffer[at] !== 0;
   }
   return varint64(r) !== 0 || r.high !== 0;
 }
 
 /** A uint64 that must be at most 2^53 - 1. */
 export function safeUint64(r: Reader): number {
-  const { bytes, at } = r;
-  if (at < bytes.length) {
-    const first = bytes[at]!;
+  const { bytes: buffer, at } = r;
+  if (at < buffer.length) {
+    const first = buffer[at]!;
     if (first < 0x80) {
       r.at = at + 1;
       return first;
@@ -248,13 +248,13 @@ function skipGroup(r: Reader, field: number): void {
 
 /** The lower 32 bits of a varint, unsigned; the upper ones go to `r.high`. */
 function varint64(r: Reader): number {
-  const { bytes } = r;
-  const last = Math.min(bytes.length, r.at + 10);
+  const { bytes: buffer } = r;
+  const last = Math.min(buffer.length, r.at + 10);
   let low = 0;
   let high = 0;
   let shift = 0;
   for (let at = r.at; at < last; at++) {
-    const byte = bytes[at]!;
+    const byte = buffer[at]!;
     const bits = byte & 0x7f;
     if (shift < 28) low |= bits << shift;
     else if (shift === 28) {
@@ -268,7 +268,7 @@ function varint64(r: Reader): number {
     }
     shift += 7;
   }
-  fail(r, last === bytes.length ? "a varint is cut off" : "a varint has more than ten bytes");
+  fail(r, last === buffer.length ? "a varint is cut off" : "a varint has more than ten bytes");
   r.high = 0;
   return 0;
 }

@@ -27,8 +27,7 @@ export function start(config: RaftConfig, from: SnapshotMetadata, nowMs: number)
     logs.emptyLog(index, term),
     [{ index, configuration }],
     index,
-    nowMs,
-    NEVER_MS,
+    { nowMs, quietUntilMs: NEVER_MS },
   );
 }
 
@@ -48,7 +47,8 @@ export function restore(config: RaftConfig, durable: Durable, nowMs: number): Ra
     if (entry.type === "configuration" && entry.index > applied)
       history = withEntry(history, entry);
   }
-  return member(config, hardState, log, history, applied, nowMs, nowMs + config.electionMs);
+  const quietUntilMs = nowMs + config.electionMs;
+  return member(config, hardState, log, history, applied, { nowMs, quietUntilMs });
 }
 
 /** The time from which no promise to a leader keeps this follower from voting. */
@@ -129,8 +129,7 @@ function member(
   log: Log,
   history: History,
   applied: LogIndex,
-  nowMs: number,
-  quietUntilMs: number,
+  { nowMs, quietUntilMs }: { readonly nowMs: number; readonly quietUntilMs: number },
 ): RaftState {
   validate(config);
   const timeout = below(seeded(config.seed), config.electionMs);

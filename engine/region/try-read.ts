@@ -54,6 +54,17 @@ const CAUSE_OF: Readonly<Record<WaiterKind | "blocking", Cause>> = {
   blocking: "request",
 };
 
+export interface ReadManner {
+  /** The reader will go on where this read ends, so its read-ahead is kept. */
+  readonly continues?: boolean;
+  /** Where the disk reads are counted. */
+  readonly cause?: Cause;
+  /** A small read does not wait for the memory that other readers hold. */
+  readonly isSmall?: boolean;
+}
+
+const USUAL: ReadManner = {};
+
 /**
  * Runs `read` against the cache. An attempt may be abandoned part-way, so `read` must leave no
  * lasting change unless the result is a `value`. The other results are:
@@ -62,20 +73,16 @@ const CAUSE_OF: Readonly<Record<WaiterKind | "blocking", Cause>> = {
  *   when the block has arrived. A `blocking` read is never pending.
  * - `corrupt`: the step will quarantine the replicas concerned. Sampling and the TTL scan
  *   quarantine none, because they also visit data that newer tables have replaced.
- *
- * Set `continues` if the reader will go on where this read ends, so that its read-ahead is kept.
- * `cause` says where the disk reads are counted. A read that `isSmall` does not wait for the memory
- * that other readers hold.
  */
 export function tryRead<T>(
   turn: Turn,
   kind: WaiterKind | "blocking",
   id: number,
   read: (view: ReadView) => T,
-  continues: boolean = false,
-  cause: Cause = CAUSE_OF[kind],
-  isSmall: boolean = !continues && cause === "request",
+  manner: ReadManner = USUAL,
 ): ReadResult<T> {
+  const { continues = false, cause = CAUSE_OF[kind] } = manner;
+  const { isSmall = !continues && cause === "request" } = manner;
   const outputs = outputCount(turn);
   const tables = turn.tables as TableCache;
   tables.reads.cause = cause;

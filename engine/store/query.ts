@@ -80,9 +80,14 @@ export const hasOtherPeers = (state: StoreState): boolean =>
   );
 
 /** Whether work is in progress that advances by a batch in each tick. */
-export const hasBackgroundWork = ({ gc, space, feeds, replicas }: StoreState): boolean =>
+export const hasBackgroundWork = ({
+  gc,
+  space,
+  feeds,
+  replicas: { activity },
+}: StoreState): boolean =>
   (gc.round ?? space.pass ?? feeds.round.next) !== undefined ||
-  feeds.scans + feeds.bytes + replicas.activity.queued.size > 0;
+  feeds.scans + feeds.bytes + activity.queued.size > 0;
 
 /** The write error that has stopped the store, if any. */
 export const diskFailure = (state: StoreState): StoreDiskFailure | undefined => state.disk.failure;

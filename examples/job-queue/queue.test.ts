@@ -9,7 +9,7 @@ import { Queue } from "./queue.js";
 const KINDS = ["email", "invoice", "export"];
 
 const anyJob = fc.record({
-  name: fc.constantFrom(..."abcdefgh"),
+  name: fc.constantFrom(..."abcdefgh".split("")),
   customer: fc.constantFrom("ada", "bob"),
   kind: fc.constantFrom(...KINDS),
 });

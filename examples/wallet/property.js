@@ -92,7 +92,7 @@ async function program(sim, tokens, requests) {
     checkBalance(user, body);
     for (const old of earlier) {
       const now = body.sent.find(
-        ({ id, to, amount }) => id === old.id && to === old.to && amount === old.amount,
+        ({ id, to, amount: cents }) => id === old.id && to === old.to && cents === old.amount,
       );
       assert.ok(
         now && [now.status, "pending"].includes(old.status),
@@ -151,8 +151,8 @@ async function program(sim, tokens, requests) {
   }
   let paid = [...bank.decisions.values()].filter(({ status }) => status === 200);
   for (const user of USERS) {
-    for (const { id, kind, amount, status } of (await account(app, user)).sent) {
-      const own = paid.filter((one) => one.reference === `${user}:${id}` && one.amount === amount);
+    for (const { id, kind, amount: cents, status } of (await account(app, user)).sent) {
+      const own = paid.filter((one) => one.reference === `${user}:${id}` && one.amount === cents);
       const isRight =
         status !== "pending" && own.length === Number(kind === "payout" && status === "paid");
       assert.ok(

@@ -74,12 +74,12 @@ export function isListening(directory: string, name: string): boolean {
 export async function probeSocket(directory: string, name: string): Promise<boolean> {
   if (!HAS_UNIX_SOCKETS) return false;
   const socket = connectIn(directory, name);
-  return new Promise((resolve) => {
+  return new Promise((settle) => {
     socket.on("connect", () => {
       socket.destroy();
-      resolve(true);
+      settle(true);
     });
-    socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => resolve(!ENDED.includes(code)));
+    socket.on("error", ({ code = "" }: NodeJS.ErrnoException) => settle(!ENDED.includes(code)));
   });
 }
 

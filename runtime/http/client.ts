@@ -46,8 +46,8 @@ export function sendHttp(origin: string, call: HttpCall): Promise<HttpReply> {
     }
     outgoing.on("error", reject).once("response", (incoming) => {
       response = incoming;
-      const { statusCode: status = 0, headers } = incoming;
-      resolve({ status, headers, body: bounded(incoming, maxBytes) });
+      const { statusCode: status = 0, headers: received } = incoming;
+      resolve({ status, headers: received, body: bounded(incoming, maxBytes) });
     });
     outgoing.end(body);
   });

@@ -126,7 +126,8 @@ function references({ messages, services }) {
   ];
 }
 
-const modulesOf = (types) => [...new Set(types.flatMap(({ module }) => module ?? []))].sort();
+const modulesOf = (types) =>
+  [...new Set(types.flatMap(({ module }) => module ?? []))].sort((a, b) => (a < b ? -1 : 1));
 
 const doc = (comment) =>
   comment === undefined || comment === null

@@ -127,10 +127,11 @@ export function copyProblem(authors: Authors, records: readonly KeyRecords[]): s
       ({ writes }) => writes.get(key.slice(COPY_PREFIX_BYTES) as Key) ?? [],
     );
     for (const { commitTs, write, value } of versions) {
-      const isSame = (intent: Intent): boolean =>
+      const isSameIntent = (intent: Intent): boolean =>
         intent.type === write.type &&
         (write.type === "delete" || (value !== undefined && equalBytes(value, intent.value)));
-      if (!intents.some(isSame)) return `key "${escaped(key)}": version ${commitTs} is not a copy`;
+      if (!intents.some(isSameIntent))
+        return `key "${escaped(key)}": version ${commitTs} is not a copy`;
     }
   }
   return undefined;

@@ -147,11 +147,11 @@ const driversOf = (world: World): readonly Driver[] =>
   });
 
 /** The leader with the highest term among the members that are connected to the core. */
-function leaderOf<Member extends { readonly machine: Machine; readonly raft: RaftState }>(
+function leaderOf<Candidate extends { readonly machine: Machine; readonly raft: RaftState }>(
   world: World,
-  members: readonly Member[],
-): Member | undefined {
-  let leader: Member | undefined;
+  members: readonly Candidate[],
+): Candidate | undefined {
+  let leader: Candidate | undefined;
   for (const member of members) {
     const { raft, machine } = member;
     if (raft.role !== "leader" || !takesPart(world, machine)) continue;

@@ -82,9 +82,9 @@ export const RETRY: TimedFault<RetrySpec, Retry> = {
       return splitKey === undefined ? undefined : { ...retry, splitKey };
     }
     if (operation === "flashback" || operation === "ingestion") return retry;
-    const move = drawMove(world, random);
+    const drawn = drawMove(world, random);
     // Snapshots also come without a move.
-    return move !== undefined || operation === "snapshot" ? { ...retry, ...move } : undefined;
+    return drawn !== undefined || operation === "snapshot" ? { ...retry, ...drawn } : undefined;
   },
   inject(world, retry) {
     const run: Run = { world, retry, undos: new Set() };

@@ -44,12 +44,12 @@ const RATES: readonly number[] = [10_000, 50_000, 250_000];
 /** Each live site is a setting `buggify/SITE` with its rate, which a schedule can store. */
 export function drawSites(
   decisions: Decisions,
-  { buggify = false }: { readonly buggify?: boolean },
+  { buggify: isBuggified = false }: { readonly buggify?: boolean },
 ): ReadonlyMap<Site, LiveSite> {
   const live = new Map<Site, LiveSite>();
   for (const site of SITES) {
     const random = seededDraws(decisions, `knob/buggify/${site}`);
-    const drawn = buggify && chance(random, LIVE) ? pick(random, RATES) : 0;
+    const drawn = isBuggified && chance(random, LIVE) ? pick(random, RATES) : 0;
     const rate = settle(decisions, `buggify/${site}`, drawn, 0);
     if (rate > 0) live.set(site, { rate, draws: new Map() });
   }

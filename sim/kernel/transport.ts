@@ -29,9 +29,8 @@ export function sendMessage(
   world: World,
   from: number,
   to: number,
-  type: string,
-  payload: Payload,
   message: StoreMessage | PlacementMessage,
+  { type, payload }: { readonly type: string; readonly payload: Payload },
   levels: PeerLevels = OLDEST_LEVELS,
 ): void {
   const bytes = sizeOf(payload);

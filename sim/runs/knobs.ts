@@ -152,8 +152,8 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     return settle(decisions, name, odd && chance(random, 500_000) ? extreme : usual, usual);
   };
   const sized = (name: keyof Knobs, sizes: readonly number[]): number => {
-    const drawn = pick(seededDraws(decisions, `knob/${name}`), sizes);
-    return settle(decisions, name, drawn, Math.min(...sizes));
+    const value = pick(seededDraws(decisions, `knob/${name}`), sizes);
+    return settle(decisions, name, value, Math.min(...sizes));
   };
   const stores = sized("stores", shape.stores);
   const drawnHosts = pick(seededDraws(decisions, "knob/hosts"), shape.hosts ?? [0]);
@@ -163,8 +163,8 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     (Object.keys(SETTINGS) as (keyof ListedKnobs)[]).map((name) => {
       const [usual, extremes] = SETTINGS[name];
       if (!IN_EVERY_SEED.includes(name)) return [name, setting<Choice>(name, usual, extremes)];
-      const drawn = pick<Choice>(seededDraws(decisions, `knob/${name}`), extremes);
-      return [name, settle<Choice>(decisions, name, drawn, usual)];
+      const value = pick<Choice>(seededDraws(decisions, `knob/${name}`), extremes);
+      return [name, settle<Choice>(decisions, name, value, usual)];
     }),
   ) as ListedKnobs;
   const drawsLimits = scenario.hasSmallLimits === true && scenario.settings !== "usual";

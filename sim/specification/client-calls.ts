@@ -104,11 +104,11 @@ async function recordEnd(
   caller: Caller,
   attempt: Attempt,
   options: Parameters<typeof outcomeOf>[2],
-  commit: Promise<void>,
+  committing: Promise<void>,
 ): Promise<void> {
   const since = attempt.startTs ?? caller.history.latest;
   try {
-    await commit;
+    await committing;
   } catch (error) {
     ended(caller, attempt, error, await outcomeOf(caller, error, options, since));
     throw error;

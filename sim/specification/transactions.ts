@@ -1,6 +1,5 @@
 /** The calls of a transaction, and the ways to begin and end one. */
 import type { CommitOutcome, FailureReason } from "../../client/core/errors.ts";
-import type { Signal } from "../../client/core/ports.ts";
 import type { Transaction } from "../../client/core/txn/transaction.ts";
 import type { TransactionOptions } from "../../client/core/writes/transaction-options.ts";
 import type { TxnClient } from "../../client/core/txn/txn-client.ts";
@@ -88,7 +87,6 @@ export function opened(
   options: TransactionOptions,
   span: Span,
   claim: Claim,
-  outer?: Signal,
 ): Open {
   const { startTs: ts } = reader;
   const name = `transaction ${ts}`;
@@ -96,7 +94,7 @@ export function opened(
   caller.stamp(what, ts, span);
   const start = { ts, span };
   const at = options.isolation === "read_committed" ? undefined : start;
-  return { name, reader, attempt, start, at, outer };
+  return { name, reader, attempt, start, at, outer: undefined };
 }
 
 /** Values that expire are unique. Others may be empty. */
@@ -254,8 +252,12 @@ const STEPS: Record<Exclude<keyof Transaction, "startTs" | Ending> | "think", Ge
 export const anyBody: Arbitrary<Step<Open>[]> = array(anyOf(STEPS), { minLength: 1, maxLength: 5 });
 
 /** The errors of a commit. Only a transaction that writes or locks can have them. */
-export function commitErrors({ locks, conditions, options }: Attempt): (FailureReason | false)[] {
-  const hasInserts = options.pessimistic !== true && conditions.size > 0;
+export function commitErrors({
+  locks,
+  conditions,
+  options: given,
+}: Attempt): (FailureReason | false)[] {
+  const hasInserts = given.pessimistic !== true && conditions.size > 0;
   if (locks.size === 0) return [];
   return ["conflict", "undetermined", hasInserts && "exists"];
 }
@@ -329,7 +331,7 @@ export async function transaction(
           ended(caller, last, "run again");
           Object.assign(claim, next, { endMs: Infinity, isRepeated: true });
         }
-        const open = opened(caller, what, t, given, span, claim, given.signal);
+        const open = { ...opened(caller, what, t, given, span, claim), outer: given.signal };
         [last, runs, hasReturned] = [open.attempt, runs + 1, false];
         try {
           for (const step of body) await step(caller, open);

@@ -86,8 +86,8 @@ export async function watch(
           const { commitTs, partial } = event;
           if (partial !== true) stages = EVENT_STAGES;
           const changes = event.changes.map(
-            ({ key, value, previous, expiresAtMs = 0 }): Change => ({
-              key: textOf(key),
+            ({ key: changed, value, previous, expiresAtMs = 0 }): Change => ({
+              key: textOf(changed),
               value: value && textOf(value),
               previous: previous && textOf(previous),
               expiresAtMs,
@@ -123,7 +123,7 @@ export async function watch(
     });
   } finally {
     // While PD fails, a watch estimates the time of its call.
-    const start = position ?? (host.isUndisturbed ? { span: caller.close(span) } : undefined);
-    history.add({ type: "watch", what, from: start, has, events });
+    const begun = position ?? (host.isUndisturbed ? { span: caller.close(span) } : undefined);
+    history.add({ type: "watch", what, from: begun, has, events });
   }
 }

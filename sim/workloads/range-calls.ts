@@ -56,8 +56,8 @@ async function run(txn: TxnClient, round: Round): Promise<void> {
   const startTs = await txn.timestamp(TIMEOUT);
   let reported = 0;
   const remove = async (client: TxnClient): Promise<void> => {
-    const count = await client.deleteRange({ prefix, ...PATIENCE });
-    reported += count;
+    const deleted = await client.deleteRange({ prefix, ...PATIENCE });
+    reported += deleted;
   };
   const later = <T>(work: () => Promise<T>): Promise<T> =>
     rival.cluster.ports.clock.sleep(pick(random, DELAYS_MS), undefined).then(work);

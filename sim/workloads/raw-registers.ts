@@ -96,7 +96,7 @@ function registerClient(context: ClientContext<Params>): Client {
       Promise.all(
         keys.map((key) => {
           const options = { timeoutMs: pick(sharing, TIMEOUTS_MS) };
-          const call = recordCall(world, name, kind, [key], value, client, options);
+          const call = recordCall(world, name, { kind, keys: [key], value }, client, options);
           return attempt(context, `raw register: shared ${kind}`, call, "unknown");
         }),
       );
@@ -116,7 +116,7 @@ function registerClient(context: ClientContext<Params>): Client {
         return;
       }
       swaps = [];
-      const call = recordCall(world, name, kind, keys, value, client);
+      const call = recordCall(world, name, { kind, keys, value }, client);
       await attempt(context, `raw register: ${kind}`, call, "unknown");
       if (!swaps.some(isUnsent)) return;
       const isKnown = (await failureOf(call))?.reason !== "undetermined";
@@ -132,9 +132,7 @@ const isUnsent = (answer: Answer<unknown>): boolean => !answer.ok && answer.isUn
 async function recordCall(
   world: World,
   name: string,
-  kind: (typeof KINDS)[number],
-  keys: readonly Key[],
-  value: number,
+  { kind, keys, value }: { kind: (typeof KINDS)[number]; keys: readonly Key[]; value: number },
   client: RawClient,
   options?: RawOptions,
 ): Promise<void> {

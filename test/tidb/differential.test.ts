@@ -58,12 +58,12 @@ test("push-down changes no result, error code or warning code", async () => {
   assert.ok(excluded <= most, `${excluded} queries are excluded; at most ${most} may be`);
 
   if (queries < EXPLAINED_ROUNDS * QUERIES_PER_ROUND) return;
-  const functions = new Set(TEMPLATES.map(({ name }) => name));
+  const functions = new Set(TEMPLATES.map((one) => one.name));
   assert.is(functions.size, 149);
   const expected = [...functions, ...`${OPERATORS} ${AGGREGATES}`.split(" ")];
   // TiDB folds PI() to a constant. It lists the period functions, but gives them no signature.
   assert.equal(
-    expected.filter((name) => !report.pushed.has(name)),
+    expected.filter((called) => !report.pushed.has(called)),
     ["pi", "period_add", "period_diff"],
   );
 });

@@ -331,7 +331,7 @@ function barsOf(timeline: Timeline): Bar[] {
   for (const bar of bars) {
     if (bar.kind === "operation") continue;
     const lines = free[bar.node] as number[];
-    let line = lines.findIndex((until) => until <= bar.beginUs);
+    let line = lines.findIndex((busyUntil) => busyUntil <= bar.beginUs);
     if (line < 0) line = Math.min(lines.length, 3);
     lines[line] = bar.endUs;
     bar.line = 1 + line;

@@ -68,7 +68,7 @@ export async function versions(
 ): Promise<void> {
   const key = keyFromBytes(readKey(text, flags));
   await withSession(flags, async (session) => {
-    const { locks } = await findLocks(session, { start: key, end: keyAfter(key) }, flags);
+    const { locks: onKey } = await findLocks(session, { start: key, end: keyAfter(key) }, flags);
     const { error, info } = await session.cluster.send(
       session.backoff(),
       key,
@@ -94,8 +94,8 @@ export async function versions(
       time: new Date(msOf(write.commitTs)).toISOString(),
       ...showValue(write.type === Op.Put ? valueOf(write) : undefined, flags),
     }));
-    print(flags, { key: formatKey(key, flags), locks, versions: found, cursor }, () => [
-      ...(locks.length === 0 ? [] : [...table(locks, LOCK_COLUMNS), ""]),
+    print(flags, { key: formatKey(key, flags), locks: onKey, versions: found, cursor }, () => [
+      ...(onKey.length === 0 ? [] : [...table(onKey, LOCK_COLUMNS), ""]),
       ...table(found, {
         COMMIT_TS: ({ commitTs }) => commitTs,
         START_TS: ({ startTs }) => startTs,
@@ -105,7 +105,7 @@ export async function versions(
       }),
     ]);
     notePage(flags, "versions", found.length, cursor);
-    if (found.length + locks.length === 0) process.exitCode = EXIT.negative;
+    if (found.length + onKey.length === 0) process.exitCode = EXIT.negative;
   });
 }
 

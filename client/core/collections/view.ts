@@ -57,15 +57,9 @@ export async function viewOf(
   if (!isTransaction(reader)) {
     const { cluster } = internalsOf(reader);
     const reads = isClient(from) ? enclosingReads(cluster, given)?.at(reader.timestamp) : undefined;
-    return await new View(
-      query,
-      reader,
-      cluster,
-      reader.timestamp,
-      options,
-      undefined,
-      reads,
-    ).open();
+    return await new View(query, reader, cluster, reader.timestamp, options, {
+      clientReads: reads,
+    }).open();
   }
   const writer = writerOf(reader);
   const { cluster, buffer, backoff, startTs } = writer.parts;
@@ -73,7 +67,7 @@ export async function viewOf(
     Promise.resolve({ writer, writes: buffer.copyWithAssumed() }),
   );
   const timestamp = isFixed(writer) ? startTs : await cluster.placement.timestamp(backoff(options));
-  return await new View(query, reader, cluster, timestamp, options, own).open();
+  return await new View(query, reader, cluster, timestamp, options, { own }).open();
 }
 
 export class View {
@@ -105,8 +99,7 @@ export class View {
     cluster: Cluster,
     timestamp: Timestamp,
     options: ReadOptions,
-    own: OwnState | undefined,
-    clientReads?: ClientReadNotes,
+    { own, clientReads }: { own?: OwnState; clientReads?: ClientReadNotes | undefined },
   ) {
     this.index = query.index;
     this.#query = query;

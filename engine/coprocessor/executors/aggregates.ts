@@ -95,8 +95,8 @@ function count(args: readonly Expression[]): Accumulator {
   const counts: number[] = [];
   return {
     addGroup: () => void counts.push(0),
-    *update({ columns, rows, count }, groups, budget, { work, ahead }) {
-      for (let i = 0; i < count; i++) {
+    *update({ columns, rows, count: rowCount }, groups, budget, { work, ahead }) {
+      for (let i = 0; i < rowCount; i++) {
         if (ahead?.overruns(columns, rows[i]!) === true) yield* ahead.finish();
         let k = 0;
         while (k < nullable.length && nullable[k]!.at(columns, rows[i]!) !== null) k++;
@@ -117,8 +117,8 @@ function fold<K extends Kind>(
   const states: Value<K>[] = [];
   return {
     addGroup: () => void states.push(null),
-    *update({ columns, rows, count }, groups, budget, { work, ahead }) {
-      for (let i = 0; i < count; i++) {
+    *update({ columns, rows, count: rowCount }, groups, budget, { work, ahead }) {
+      for (let i = 0; i < rowCount; i++) {
         if (ahead?.overruns(columns, rows[i]!) === true) yield* ahead.finish();
         const value = read(columns, rows[i]!);
         if (value !== null) states[groups[i]!] = combine(states[groups[i]!]!, value);
@@ -193,9 +193,9 @@ function extremeString(
     reads: [],
     addGroup: () => void states.push(null),
     *update(batch, groups, budget, { work }) {
-      const { source, rows, count } = batch;
+      const { source, rows, count: rowCount } = batch;
       if (source?.compareBytes === undefined) batch.load([column]);
-      for (let i = 0; i < count; i++) {
+      for (let i = 0; i < rowCount; i++) {
         const best = states[groups[i]!] as string | null;
         if (best === null || source?.compareBytes?.(column, rows[i]!, best) !== -sign) {
           const value = (batch.loadOne(column, rows[i]!) ?? null) as string | null;
@@ -213,9 +213,9 @@ function first({ context, meter }: Scope, arg: Expression, type: FieldType): Acc
   const values: Value[] = [];
   return {
     addGroup: () => undefined,
-    *update({ columns, rows, count }, groups, budget, { work, ahead }) {
+    *update({ columns, rows, count: rowCount }, groups, budget, { work, ahead }) {
       // Groups are numbered in the order of their first rows.
-      for (let i = 0; i < count; i++) {
+      for (let i = 0; i < rowCount; i++) {
         if (groups[i] === values.length) {
           if (ahead?.overruns(columns, rows[i]!) === true) yield* ahead.finish();
           values.push(meter.retain(read(columns, rows[i]!)));

@@ -35,14 +35,14 @@ export function executorOf(scope: Scope, plan: Plan): Executor {
 export function rowWorkOf({
   tblScan,
   idxScan,
-  selection,
-  projection,
+  selection: filter,
+  projection: projected,
   aggregation,
   topN,
 }: Plan): number {
   const lists = [
-    selection?.conditions,
-    projection?.exprs,
+    filter?.conditions,
+    projected?.exprs,
     aggregation?.aggFunc,
     aggregation?.groupBy,
     topN?.orderBy.map(({ expr }) => expr),

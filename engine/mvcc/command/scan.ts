@@ -67,7 +67,7 @@ export const scanLock = (
     const maxTs = Timestamp(request.maxVersion);
     const locks: LockInfo[] = [];
     const range = within(rangeOf(request), bounds);
-    for (const { key, lock } of scanLocks(reader, range, (lock) => lock.startTs <= maxTs)) {
+    for (const { key, lock } of scanLocks(reader, range, (one) => one.startTs <= maxTs)) {
       const user = reader.userKey("lock", key);
       if (user === undefined) break;
       locks.push(holdersInfoOf(lock, user, ({ startTs }) => startTs <= maxTs));

@@ -95,9 +95,8 @@ function sendPieces(
   replica: Replica,
   snapshot: OutgoingSnapshot,
   transfer: Pick<Sending, "index" | "term" | "attempt" | "begunAt">,
-  { window, pieces }: Moved,
+  { window, pieces, isRepeated = false }: Moved & { readonly isRepeated?: boolean },
   inputs: RaftInput[],
-  isRepeated: boolean = false,
 ): Replica {
   const { to } = snapshot;
   const store = storeOf(replica, to);
@@ -148,14 +147,9 @@ function pieceOf(
   if (place === undefined) return undefined;
   if (source === undefined) return rangeOfPiece(place);
   const { table, offset, length } = place;
-  const read = tryRead(
-    turn,
-    "blocking",
-    0,
-    ({ disk }) => buildTable(source, table, disk),
-    false,
-    "snapshot",
-  );
+  const read = tryRead(turn, "blocking", 0, ({ disk }) => buildTable(source, table, disk), {
+    cause: "snapshot",
+  });
   if (read.type !== "value") return undefined;
   const built = read.value;
   if (!built.ok && built.damage !== undefined) noteDamagedSource(turn, replica, built.damage);
@@ -204,8 +198,8 @@ export function onAck(turn: Turn, replica: Replica, ack: SnapshotAck): Sent {
     const left = failAllRequests(replica, snapshot);
     if (left.replica.outgoing.some((other) => other.sending !== undefined))
       return sending.sequence === 0 ? left : { ...left, replica: asSuspect(left.replica) };
-    const ended = cancelGeneration(turn, left.replica);
-    return { replica: ended.replica, inputs: [...left.inputs, ...ended.inputs] };
+    const cancelled = cancelGeneration(turn, left.replica);
+    return { replica: cancelled.replica, inputs: [...left.inputs, ...cancelled.inputs] };
   }
   noteSnapshotSuccess(turn, replica);
   // A deposed leader must not send a message in the next leader's term.
@@ -271,8 +265,8 @@ export function tickSending(turn: Turn, replica: Replica): Sent {
       current = withOutgoing(current, snapshot, undefined);
       inputs.push(ended(snapshot, false));
     } else if (now - sending.sentAt > chunkRetryMs) {
-      const moved = repeatPiece(sending, now);
-      current = sendPieces(turn, current, snapshot, sending, moved, inputs, true);
+      const moved = { ...repeatPiece(sending, now), isRepeated: true };
+      current = sendPieces(turn, current, snapshot, sending, moved, inputs);
     } else if (sending.isHeld) {
       const moved = waitingPieces(turn, current, sending);
       if (moved !== undefined)

@@ -70,8 +70,7 @@ export class Entry implements Waiter {
     method: string,
     request: unknown,
     waiter: AdmittedWaiter,
-    cost: Cost,
-    needsRoom: boolean,
+    { cost, needsRoom }: Pick<Entry, "cost" | "needsRoom">,
   ) {
     this.owner = owner;
     this.flow = flow;

@@ -76,7 +76,8 @@ export class AdmissionQueue implements Owner {
     }
     const priority = (request as { readonly context?: Context }).context?.priority;
     const flow = this.#flows[priority ?? CommandPri.Normal] ?? this.#flows[CommandPri.Normal]!;
-    const entry = new Entry(this, flow, method, request, waiter, cost ?? PLACEMENT_READ, isGated);
+    const needs = { cost: cost ?? PLACEMENT_READ, needsRoom: isGated };
+    const entry = new Entry(this, flow, method, request, waiter, needs);
     if (isGated && flow.waiting.count >= this.#maxWaiting && !(admission && this.isReading)) {
       const cause = "requests of this connection wait for earlier replies to be read";
       return waiter.refused(RESOURCE_EXHAUSTED, `${this.#maxWaiting} ${cause}`);

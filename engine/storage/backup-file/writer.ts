@@ -62,6 +62,7 @@ export class DataFileWriter {
   }
 
   /** As `add`, with the key and the value as ranges of buffers. A delete has no `values`. */
+  // oxlint-disable-next-line max-params -- runs for each entry, so it takes no object
   addBytes(
     keys: Uint8Array,
     keyStart: number,

@@ -23,5 +23,4 @@ export const filterKey = (cf: ColumnFamily, key: Key): Key =>
   key.slice(0, filterKeyLength(cf, key)) as Key;
 
 /** An exclusive upper bound of all keys that have this filter key. */
-export const afterFilterKey = (filterKey: Key): Key =>
-  `${filterKey}${"\xff".repeat(VERSION_BYTES)}\0` as Key;
+export const afterFilterKey = (key: Key): Key => `${key}${"\xff".repeat(VERSION_BYTES)}\0` as Key;

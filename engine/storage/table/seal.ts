@@ -47,6 +47,7 @@ export function compressBlock(
 }
 
 /** Writes the trailer behind `bytes[start, end)`, a block for file offset `offset`. */
+// oxlint-disable-next-line max-params -- takes its range and seed as `isSealed` does
 export function seal(
   bytes: Uint8Array,
   start: number,

@@ -53,14 +53,14 @@ export class Rows {
 
   /** `value` is undefined for a delete, and for a put that is rewritten without its long value. */
   lock(key: Key, lock: Lock, value: Uint8Array | undefined): void {
-    const { type, startTs, forUpdateTs, generation } = lock;
+    const { type, startTs, forUpdateTs } = lock;
     if ((type !== "put" && type !== "delete") || this.#isFiltered(lock)) return this.unlock(key);
     if (isAfterEnd(this.#subscription, startTs)) return this.unlock(key);
     const isTracked = this.#locks.set(key, { startTs, bound: boundOf(lock) }) !== undefined;
     if (!isTracked) this.#bytes += bytesOfLock(key);
     if (type === "put" && value === undefined) return;
     const readTs = maxTimestamp(startTs, forUpdateTs);
-    return this.#add(key, PREWRITE, lock, 0n, value, readTs, generation);
+    return this.#add(key, PREWRITE, lock, 0n, value, readTs);
   }
 
   /**
@@ -83,14 +83,14 @@ export class Rows {
   commit(key: Key, commitTs: Timestamp, write: Write): boolean {
     if (this.#locks.get(key)?.startTs !== write.startTs) return false;
     this.#untrack(key);
-    this.#add(key, COMMIT, write, commitTs, undefined, undefined, 0);
+    this.#add(key, COMMIT, write, commitTs, undefined, undefined);
     return true;
   }
 
   committed(key: Key, commitTs: Timestamp, write: Write, value: Uint8Array | undefined): void {
     if (commitTs <= this.#subscription.request.checkpointTs || this.#isFiltered(write)) return;
     if (isAfterEnd(this.#subscription, commitTs)) return;
-    this.#add(key, COMMITTED, write, commitTs, value, (commitTs - 1n) as Timestamp, 0);
+    this.#add(key, COMMITTED, write, commitTs, value, (commitTs - 1n) as Timestamp);
   }
 
   gaps(gaps: readonly FeedGap[]): void {
@@ -136,7 +136,6 @@ export class Rows {
     commitTs: bigint,
     value: Uint8Array | undefined,
     readTs: Timestamp | undefined,
-    generation: number,
   ): void {
     const { request, resolvedTs } = this.#subscription;
     const row = Event_Row.make({
@@ -147,7 +146,7 @@ export class Rows {
       key: userKey(key),
       value: value === undefined ? EMPTY_BYTES : new Uint8Array(value),
       txnSource: record.txnSource,
-      generation,
+      generation: "generation" in record ? record.generation : 0,
       expiresAtMs: record.expiresAtMs,
     });
     const oldValue =

@@ -40,7 +40,7 @@ export function scanSlice(turn: FeedTurn, subscription: Subscription, from: Key)
     write: new ReadBudget(sliceWork, "write"),
   };
   const read = (view: ReadView): Slice => readSlice(view, source, subscription, from);
-  const slice = tryRead(turn, "feed_scan", stream, read, true);
+  const slice = tryRead(turn, "feed_scan", stream, read, { continues: true });
   chargeWork(turn, "resumedReads", source.lock.used + source.write.used);
   const error = damageErrorOf(region, slice);
   if (error !== undefined) return { ok: false, error };

@@ -14,15 +14,19 @@ import type { GcTurn } from "./turn.ts";
 /** A batch skips about this many tombstones, besides the records that it scans. */
 const TOMBSTONES_PER_BATCH = 8192;
 
+interface BatchOptions {
+  readonly within?: WithinKey | undefined;
+  readonly mayWait?: boolean;
+  readonly urgentTables?: readonly number[] | undefined;
+}
+
 /** Scans about `limit` records of `range`, which must lie in one replica. */
 export function sweepBatch(
   turn: GcTurn,
   range: KeyRange,
   { safePoint, keyspaces }: Pick<GcRound, "safePoint" | "keyspaces">,
   limit: number,
-  within?: WithinKey,
-  mayWait: boolean = false,
-  urgentTables: readonly number[] = [],
+  { within, mayWait = false, urgentTables = [] }: BatchOptions = {},
 ): ReadResult<Swept> {
   const work = (4 * limit + TOMBSTONES_PER_BATCH) * ENTRY_WORK;
   const budget = new ReadBudget(work, "write");
@@ -45,7 +49,7 @@ export function sweepBatch(
     const expiresAtMs = earlierExpiry(swept.expiresAtMs ?? 0, others.expiresAtMs);
     return { ...swept, newer: swept.newer || others.newer, expiresAtMs };
   };
-  const read = tryRead(turn, "gc", 0, scan, true);
+  const read = tryRead(turn, "gc", 0, scan, { continues: true });
   if (read.type !== "value") return read;
   const { operations, collectedTs = 0n } = read.value;
   noteCollected(turn, range, collectedTs);

@@ -93,7 +93,8 @@ function scanRegion(
   const mayWait = resumed?.mayWait ?? estimate?.verdict === "wait";
   const range = { start: resumed?.from ?? startKey, end: endKey };
   const { applied, urgentTables } = resumed ?? estimate!;
-  const read = sweepBatch(turn, range, round, limit, resumed?.within, mayWait, urgentTables);
+  const options = { within: resumed?.within, mayWait, urgentTables };
+  const read = sweepBatch(turn, range, round, limit, options);
   if (read.type === "pending") return postpone();
   if (read.type !== "value") return limit;
   const batch = read.value;

@@ -51,7 +51,7 @@ export function searchConflicts(
     if (cursor.stoppedAt !== undefined) return { cf, from: cursor.stoppedAt };
     return cf === "lock" ? { cf: "write", from: start } : "none";
   };
-  const read = tryRead(turn, "import", stream, search, true);
+  const read = tryRead(turn, "import", stream, search, { continues: true });
   chargeWork(turn, "resumedReads", budget.used);
   if (read.type === "pending") return { cf, from };
   return read.type === "value" ? read.value : "conflict";

@@ -76,7 +76,7 @@ export function detectNextSlice(turn: ImportTurn, job: DetectJob): void {
       const reader = new MvccReader(budgetedView(snapshot, view, budget));
       return { ...scanDuplicates(reader, request, scan, range.end), damage: reader.damage };
     },
-    true,
+    { continues: true },
   );
   chargeWork(turn, "resumedReads", budget.used);
   if (found.type === "corrupt") {

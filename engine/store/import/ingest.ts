@@ -93,7 +93,9 @@ export function ingestNext(turn: ImportTurn, job: IngestJob): void {
   // The sender of unary chunks falls back to plain batches by itself.
   if ((upload.isRaw && job.caller !== undefined) || upload.restore !== undefined)
     return fail(turn, job, failure("the pairs cannot be ingested as tables now"));
-  const read = tryRead(turn, "import", job.stream, ({ disk }) => readNext(disk, upload), true);
+  const read = tryRead(turn, "import", job.stream, ({ disk }) => readNext(disk, upload), {
+    continues: true,
+  });
   if (read.type === "pending") return;
   const frame = read.type === "value" ? read.value : undefined;
   if (frame === undefined) {

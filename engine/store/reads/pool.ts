@@ -279,7 +279,11 @@ function run(
   };
   const cause = isBackupScan(call) ? "backup" : "request";
   const continues = call.method !== "RawGet";
-  const read = tryRead(turn, "read", ticket, slice, continues, cause, isSmallRead(task));
+  const read = tryRead(turn, "read", ticket, slice, {
+    continues,
+    cause,
+    isSmall: isSmallRead(task),
+  });
   work[account] += used;
   if (isBackupScan(call)) chargeBulk(turn, used);
   const step = read.type === "value" ? read.value : undefined;

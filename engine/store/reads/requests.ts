@@ -56,12 +56,12 @@ function submitReads(turn: ReadsTurn, region: RegionId, calls: readonly ReadCall
   }
   const { version } = epochOf(replica.region);
   const current: ReadCall[] = [];
-  for (const read of calls) {
+  for (const one of calls) {
     // A split may have been applied since the call was checked, earlier in this step.
-    if (read.call.request.context?.regionEpoch?.version === version) {
+    if (one.call.request.context?.regionEpoch?.version === version) {
       // A follower that accepted the read may have become leader since.
-      if (!isLeader(replica.raft) || passesLocks(turn, read)) current.push(read);
-    } else refuseRead(turn, read, epochNotMatch([replica.region]));
+      if (!isLeader(replica.raft) || passesLocks(turn, one)) current.push(one);
+    } else refuseRead(turn, one, epochNotMatch([replica.region]));
   }
   if (current.length === 0) return;
   const ticket = takeTicket(turn);

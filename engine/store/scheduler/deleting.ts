@@ -143,8 +143,8 @@ export function noteDeletion(
   [first]: readonly KvOperation[],
 ): void {
   if (first?.type !== "delete_range") return;
-  const { start, end } = first;
-  scheduler.deleting = [...scheduler.deleting, { ticket, start, end, waiting: [] }];
+  const { start, end: to } = first;
+  scheduler.deleting = [...scheduler.deleting, { ticket, start, end: to, waiting: [] }];
 }
 
 /** True if the write must wait. It keeps its latches, and `endDeletion` schedules it again. */
@@ -154,8 +154,8 @@ export function awaitDeletion(
   keys: readonly Key[],
 ): boolean {
   if (scheduler.deleting.length === 0) return false;
-  const found = scheduler.deleting.find(({ start, end }) =>
-    keys.some((key) => inRange(key, start, end)),
+  const found = scheduler.deleting.find(({ start, end: to }) =>
+    keys.some((key) => inRange(key, start, to)),
   );
   if (found === undefined) return false;
   assert(found.ticket !== ticket, "a write does not wait for itself");

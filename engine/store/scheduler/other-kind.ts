@@ -97,7 +97,7 @@ export function objectionToDeletion(
   const read =
     write === undefined
       ? readFor(turn, replica, [range], holdsRaw)
-      : tryRead(turn, "write", write, holdsRaw, false, "request", false);
+      : tryRead(turn, "write", write, holdsRaw, { cause: "request", isSmall: false });
   if (read.type !== "value") return undecided(replica);
   if (read.value) return HAS_RAW_DATA;
   const meets = (_: ColumnFamily, key: Key): boolean => inRange(key, range.start, range.end);
@@ -141,7 +141,7 @@ function readFor<T>(
     (one) => `${one.cf} ${one.type === "delete_range" ? `${one.start} ${one.end}` : one.key}`,
   );
   const name = keyToBytes(`${regionId(replica)} ${names.join()}` as Key);
-  return tryRead(turn, "other_kind", crc32(name), read, false, "request", false);
+  return tryRead(turn, "other_kind", crc32(name), read, { cause: "request", isSmall: false });
 }
 
 function mayMeetRecords(command: RawCommand): boolean {

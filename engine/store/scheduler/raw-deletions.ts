@@ -78,7 +78,7 @@ function advance(turn: SchedulerTurn, deletion: RawDeletion): RawDeletion | unde
     return finish(turn, deletion, []);
 
   const scan = (tables: ReadView): Slice => sliceOf(turn, deletion, tables);
-  const read = tryRead(turn, "other_kind", ticket, scan, true);
+  const read = tryRead(turn, "other_kind", ticket, scan, { continues: true });
   if (read.type !== "value") return deletion;
   const { deletes, next } = read.value;
   if (next === undefined) return finish(turn, deletion, deletes);

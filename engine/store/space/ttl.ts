@@ -107,8 +107,8 @@ function scanTable(
   if (overlaps === undefined || replica === undefined) return undefined;
   if (lastIndex(replica.raft) - replica.applied > MAX_UNAPPLIED) return start;
   const find = (view: ReadView): Expired =>
-    findExpired(turn, view, reader, table, overlaps, replica, start);
-  const read = tryRead(turn, "ttl", 0, find, true);
+    findExpired(turn, view, reader, { table, overlaps }, replica, start);
+  const read = tryRead(turn, "ttl", 0, find, { continues: true });
   if (read.type !== "value") return read.type === "pending" ? start : undefined;
   const { commands, next } = read.value;
   if (commands.length > 0)
@@ -127,8 +127,7 @@ function findExpired(
   turn: SpaceTurn,
   view: ReadView,
   reader: BackgroundReader,
-  table: TableMeta,
-  overlaps: Overlaps,
+  { table, overlaps }: { readonly table: TableMeta; readonly overlaps: Overlaps },
   replica: Replica,
   start: Key,
 ): Expired {

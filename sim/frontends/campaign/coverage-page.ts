@@ -47,8 +47,8 @@ function marks({ marks: { reached, never } }: Coverage): string {
   );
 }
 
-function faults({ faults, withheld = {} }: Coverage, runs: number): string {
-  const rows = Object.entries(faults).map(([name, times]) => [
+function faults({ faults: injected, withheld = {} }: Coverage, runs: number): string {
+  const rows = Object.entries(injected).map(([name, times]) => [
     escaped(displayName(name)),
     formatNumber(times),
     withFigure(runs > 0 ? times / runs : 0),
@@ -65,8 +65,8 @@ function faults({ faults, withheld = {} }: Coverage, runs: number): string {
   return `<h3>Faults</h3>${folded(`${rows.length} kinds`, columns, rows)}${kept}`;
 }
 
-function operations({ operations }: Coverage, scenario: string): string {
-  const rows = Object.entries(operations).map(([kind, outcomes]) => {
+function operations({ operations: counts }: Coverage, scenario: string): string {
+  const rows = Object.entries(counts).map(([kind, outcomes]) => {
     const times = ["ok", "refused", "unknown"].map((outcome) => outcomes[outcome] ?? 0);
     const sum = times.reduce((a, b) => a + b, 0);
     return [
@@ -80,8 +80,8 @@ function operations({ operations }: Coverage, scenario: string): string {
   return `<h3>Operations</h3>${folded(`${rows.length} kinds`, columns, rows)}`;
 }
 
-function checks({ checks }: Coverage): string {
-  const rows = Object.entries(checks).map(([name, looks]) => [
+function checks({ checks: counts }: Coverage): string {
+  const rows = Object.entries(counts).map(([name, looks]) => [
     escaped(displayName(name)),
     formatNumber(looks),
   ]);

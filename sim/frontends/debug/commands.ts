@@ -130,8 +130,8 @@ function pending(session: Session, text: string, columns: number): string {
 async function change(debug: Debugger, words: string): Promise<string> {
   if (words === "") return ORDERS;
   const { servers, clients } = branchOf(debug).session.world;
-  const namesOf = (nodes: readonly { readonly name: string }[]): string[] =>
-    nodes.map(({ name }) => name);
+  const namesOf = (named: readonly { readonly name: string }[]): string[] =>
+    named.map(({ name }) => name);
   const userAction = readOrder(words, namesOf(servers), namesOf(clients));
   if (typeof userAction === "string") return `do: ${userAction}\n${ORDERS}`;
   const turnout = await branchOff(debug, userAction);

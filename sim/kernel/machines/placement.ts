@@ -107,7 +107,14 @@ function send(
   const payload = world.knobs.byReference ? message : codec.encodeMessage(message, world.wire);
   emit(world, MESSAGE_SENT, machine, () => codec.encodeMessage(message, world.wire));
   const levels = machine.state && engine.levelsOf(machine.state);
-  sendMessage(world, machine.node, target.node, typeOf(message), payload, message, levels);
+  sendMessage(
+    world,
+    machine.node,
+    target.node,
+    message,
+    { type: typeOf(message), payload },
+    levels,
+  );
   if (buggify(world, machine, "false_unreachable")) {
     givePlacement(world, machine, { type: "unreachable", member: to });
   }

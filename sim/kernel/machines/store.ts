@@ -207,11 +207,11 @@ function askPlacement(world: World, machine: StoreMachine, ticket: Ticket, call:
   const { incarnation } = machine;
   machine.pdClient?.call(call, (reply) => {
     if (machine.incarnation !== incarnation) return;
-    const answer =
+    const replied =
       reply && !buggify(world, machine, "lost_answer")
         ? ({ ok: true, reply } as const)
         : ({ ok: false, reason: "unavailable" } as const);
-    giveStore(world, machine, { type: "placement_answer", ticket, answer });
+    giveStore(world, machine, { type: "placement_answer", ticket, answer: replied });
   });
 }
 
@@ -237,7 +237,14 @@ function send(world: World, machine: StoreMachine, effect: SendEffect): void {
   emit(world, MESSAGE_SENT, machine, encode);
   const transmit = (): void => {
     countMessage(io, sizeOf(payload));
-    sendMessage(world, machine.node, target.node, typeOf(message), payload, message, levels);
+    sendMessage(
+      world,
+      machine.node,
+      target.node,
+      message,
+      { type: typeOf(message), payload },
+      levels,
+    );
   };
   if (engine.isPiece(message)) queuePiece(world, machine, target, message, transmit);
   else transmit();

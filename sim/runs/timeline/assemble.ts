@@ -33,8 +33,9 @@ export function develop(world: World, timeline: Recorder, scenario: string): Tim
   const names = nodes.map(({ name }) => name);
   const [{ healedUs }, violation] = [timeline, violationIn(world, timeline, nodes)];
   const window = { beginUs: world.trace.originUs, endUs: Infinity };
+  const noted = notedIn(world, timeline);
   return asRehearsal(world, {
-    ...cutOut(world, timeline, scenario, window, violation, nodes, notedIn(world, timeline)),
+    ...cutOut(world, timeline, scenario, window, violation, { nodes, noted }),
     healedUs,
     faults: timeline.faults.map((fault) => faultOf(fault, names, healedUs ?? world.timeUs)),
   });
@@ -49,8 +50,10 @@ export function cutOut(
   scenario: string,
   window: Window,
   violation: TimelineViolation | undefined,
-  nodes: readonly TimelineNode[] = nodesOf(world),
-  noted: readonly NotedOperation[] = timeline.operations,
+  {
+    nodes = nodesOf(world),
+    noted = timeline.operations,
+  }: { nodes?: readonly TimelineNode[]; noted?: readonly NotedOperation[] } = {},
 ): Timeline {
   const names = nodes.map(({ name }) => name);
   const words = new Map(timeline.words);

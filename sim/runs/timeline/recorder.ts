@@ -261,7 +261,7 @@ function noteMembers(timeline: Recorder, world: World, machine: Machine): void {
   const members = (timeline.lastMembers[machine.node] ??= new Map<number, Member>());
   if (machine.kind === "placement") {
     const { raft } = machine.state;
-    return noteMember(timeline, world, machine, members, 0, raft, raft.applied);
+    return noteMember(timeline, world, machine, 0, raft, raft.applied);
   }
   const replicas = machine.state.replicas.byId;
   if (timeline.lastReplicas[machine.node] === replicas) return;
@@ -270,7 +270,7 @@ function noteMembers(timeline: Recorder, world: World, machine: Machine): void {
   for (const replica of idMap.values(replicas)) {
     count += 1;
     const { region, raft, applied } = replica;
-    noteMember(timeline, world, machine, members, region.id, raft, applied);
+    noteMember(timeline, world, machine, region.id, raft, applied);
   }
   if (members.size <= count) return;
   const present = new Set<number>(idMap.values(replicas).map(({ region }) => region.id));
@@ -286,11 +286,11 @@ function noteMember(
   timeline: Recorder,
   world: World,
   machine: Machine,
-  members: Map<number, Member>,
   group: number,
   raft: RaftState,
   applied: number,
 ): void {
+  const members = timeline.lastMembers[machine.node]!;
   const last = members.get(group);
   if (last?.raft === raft && last.state.applied === applied) return;
   const { role, term, leader, commit } = raft;

@@ -37,8 +37,8 @@ async function finish(context: ClientContext<Params>): Promise<void> {
     if (behind.length === 0 && leases === 0)
       return passed(world, "watches", checker.revision > 1 ? 1 : 0);
     if (world.timeUs > deadlineUs) {
-      for (const { client } of behind)
-        checker.fail(client.name, `never reached revision ${revision}`);
+      for (const { client: lagging } of behind)
+        checker.fail(lagging.name, `never reached revision ${revision}`);
       return violated(world, "etcd leases", `${leases} leases never expired`, {
         nodes: [newest.name],
       });

@@ -282,8 +282,8 @@ export class Comparison {
       .then(() => this.#checker.checkEnded(name, ended.aborted));
     const admitted = await running;
     ended.abort();
-    loads.forEach(({ name, leavesMs, maxRatio }, i) => {
-      if (leavesMs === undefined) this.#checker.compare(name, usual[i]!, admitted[i]!, maxRatio);
+    loads.forEach(({ name: load, leavesMs, maxRatio }, i) => {
+      if (leavesMs === undefined) this.#checker.compare(load, usual[i]!, admitted[i]!, maxRatio);
     });
     if (loads.every(({ leavesMs }) => leavesMs === undefined))
       this.#checker.checkNormal(`in ${name}`, [], this.#refusals - refusals);

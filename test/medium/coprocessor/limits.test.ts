@@ -138,9 +138,9 @@ cluster.commit(list(40, (id) => putRow([id, id % 4, 40 - id])));
 function stepsOf(executors: readonly tipb.Executor[], ports: EvalPorts = platformPorts, flags = 0) {
   const node = cluster.nodes[0]!;
   const data = plans.encodePlan([plans.tableScan(), ...executors], 1, { flags });
-  const call = cluster.queryCall({ data });
+  const query = cluster.queryCall({ data });
   const [effects, work, bytes]: [StoreEffect[], number[], number[]] = [[], [], []];
-  let input: StoreInput = { type: "request", ticket: Ticket(1e6), call };
+  let input: StoreInput = { type: "request", ticket: Ticket(1e6), call: query };
   for (let state = node.state!; work.length < 100_000; input = { type: "resume" }) {
     const next = step(state, cluster.now, node.tables, [input], {
       coprocessor: coprocessorOf(ports),

@@ -61,12 +61,12 @@ test("a unary call returns the answer, or the status with its text", async () =>
 
 test("a connection is replaced before its stream ids run out, and its streams go on", async () => {
   const server = await startOtherServer();
-  const { connect } = http2;
+  const { connect: original } = http2;
   const sessions: http2.ClientHttp2Session[] = [];
-  http2.connect = ((...given: Parameters<typeof connect>) => {
-    sessions.push(connect(...given));
+  http2.connect = ((...given: Parameters<typeof original>) => {
+    sessions.push(original(...given));
     return sessions.at(-1);
-  }) as typeof connect;
+  }) as typeof original;
   syncBuiltinESMExports();
   const client = createGrpcClient(server.address);
   try {
@@ -83,7 +83,7 @@ test("a connection is replaced before its stream ids run out, and its streams go
     chat.halfClose();
     assert.equal([(await end).code, heard], [0, ["LATE"]]);
   } finally {
-    http2.connect = connect;
+    http2.connect = original;
     syncBuiltinESMExports();
     client.close();
     server.close();

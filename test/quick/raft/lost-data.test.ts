@@ -194,8 +194,8 @@ test("a leader that loses its data while it sends a snapshot probes the receiver
 });
 
 test("a leader without data transfers to an outgoing voter if no other voter has the data", () => {
-  const configuration = { ...votersOf(1), outgoing: [1, 2].map(id), autoLeave: true };
-  const leader = leaderWith({ configuration, log: [[1, "a"]] });
+  const joint = { ...votersOf(1), outgoing: [1, 2].map(id), autoLeave: true };
+  const leader = leaderWith({ configuration: joint, log: [[1, "a"]] });
   // The configuration is not committed yet: else it would have been left.
   leader.receive(2, accepted(2, 1));
   leader.finish();

@@ -31,8 +31,8 @@ const force = (member: talk.Member): Configuration => inForce(member.state.histo
 
 /** The data of a configuration entry. */
 function entryOf(configuration: Configuration): Uint8Array {
-  const change = { changes: [], context: EMPTY_BYTES };
-  return encodeConfigurationEntry({ change, configuration }, createWire());
+  const empty = { changes: [], context: EMPTY_BYTES };
+  return encodeConfigurationEntry({ change: empty, configuration }, createWire());
 }
 
 test("thesis 4.1: one voter is added or removed by one entry, without a joint configuration", () => {

@@ -76,7 +76,7 @@ const change: fc.Arbitrary<MemberChange> = fc.record({
 function quorums({ voters, outgoing }: Configuration): PeerId[][] {
   const all = [1, 2, 3, 4, 5, 6].map(PeerId);
   const sets = Array.from({ length: 64 }, (_, bits) =>
-    all.filter((_, at) => (bits >> at) % 2 === 1),
+    all.filter((_voter, at) => (bits >> at) % 2 === 1),
   );
   const has = (set: PeerId[], half: readonly PeerId[]): boolean =>
     half.length === 0 || half.filter((peer) => set.includes(peer)).length > half.length / 2;

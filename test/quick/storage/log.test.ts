@@ -161,10 +161,10 @@ test("a log opens if its first segment has no batch", () => {
       [3, nextChain],
     ] as const) {
       const file = segmentFile(number);
-      const bytes = headerOf(number, follows);
+      const content = headerOf(number, follows);
       const operations = [
         { type: "create", file },
-        { type: "append", file, bytes },
+        { type: "append", file, bytes: content },
       ] as const;
       disk.performSlice(operations, () => undefined);
     }
@@ -198,11 +198,11 @@ test("a segment stays as long as one group has entries in it", () => {
 });
 
 /** A log of 20 entries on a disk with `bytes` of free space, and one more entry being logged. */
-function crowded(segmentBytes: number, bytes: number): Rig {
+function crowded(segmentBytes: number, size: number): Rig {
   const rig = new Rig({ segmentBytes, sliceBytes: 100, lsm: DEFAULT_LSM }).start();
   rig.log(append(2, entriesFrom(1, 20)));
   rig.turn();
-  rig.disk.become({ ...rig.disk.model, capacityBytes: rig.disk.usedBytes + bytes });
+  rig.disk.become({ ...rig.disk.model, capacityBytes: rig.disk.usedBytes + size });
   rig.seen = [];
   rig.log(append(2, [entry(21)]));
   return rig.turn();
@@ -214,8 +214,8 @@ for (const [what, segmentBytes] of [
 ] as const) {
   test(`records ${what} wait on a full disk, and become durable when there is space`, () => {
     let refused = 0;
-    for (let bytes = 0; ; bytes += 7) {
-      const rig = crowded(segmentBytes, bytes);
+    for (let size = 0; ; size += 7) {
+      const rig = crowded(segmentBytes, size);
       if (!rig.seen.some(({ type }) => type === "stalled")) break;
       refused += 1;
       assert.not(rig.seen.some(({ type }) => type === "durable"));
@@ -228,7 +228,7 @@ for (const [what, segmentBytes] of [
       rig.disk.become({ ...rig.disk.model, capacityBytes: 1 << 20 });
       rig.input({ type: "retry" });
       rig.settle();
-      assert.is(rig.durable, rig.ticket() - 1, `${bytes} bytes of room`);
+      assert.is(rig.durable, rig.ticket() - 1, `${size} bytes of room`);
       assert.is(rig.crash().groups[0]?.entries.length, 22);
       rig.settle();
       rig.log(append(2, [entry(23)]));
@@ -239,12 +239,12 @@ for (const [what, segmentBytes] of [
   });
 
   test(`a crash while records ${what} wait for room, or are tried again, loses nothing durable`, () => {
-    for (let bytes = 0; crowded(segmentBytes, bytes).durable < 3; bytes += 5) {
+    for (let size = 0; crowded(segmentBytes, size).durable < 3; size += 5) {
       for (const kind of ["process", "power"] as const) {
-        const waiting = crowded(segmentBytes, bytes);
+        const waiting = crowded(segmentBytes, size);
         waiting.disk.become({ ...waiting.disk.model, capacityBytes: 1 << 20 });
         assert.is(waiting.crash(kind).groups[0]?.entries.length, 20);
-        const trying = crowded(segmentBytes, bytes);
+        const trying = crowded(segmentBytes, size);
         trying.disk.become({ ...trying.disk.model, capacityBytes: 1 << 20 });
         trying.input({ type: "retry" });
         assert.ok([20, 21].includes(trying.crash(kind).groups[0]?.entries.length ?? 0));

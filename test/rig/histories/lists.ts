@@ -39,7 +39,7 @@ export function orderList(
   orderWrites(key, happened, unseen, edges);
   for (const { vertex, read } of fitting) {
     const count = before[read.seen.length] as number;
-    orderRead(key, vertex, read.locked, happened, count, unseen, edges);
+    orderRead(key, { vertex, locked: read.locked }, happened, count, unseen, edges);
   }
 }
 
@@ -152,8 +152,7 @@ function orderWrites(
 /** `count` of the elements that happened were read. */
 function orderRead(
   key: string,
-  vertex: Vertex,
-  locked: boolean,
+  { vertex, locked }: { readonly vertex: Vertex; readonly locked: boolean },
   happened: readonly Written[],
   count: number,
   unseen: readonly Written[],

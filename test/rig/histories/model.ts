@@ -89,8 +89,8 @@ export function modelHistory(shape: Shape, choices: readonly number[]): History 
         if (dirty !== undefined) return dirty;
       }
     }
-    const now = bug === "newest read" || (one.pessimistic && atCommit);
-    return newest(key, now ? timestamp : one.startTs);
+    const readsNewest = bug === "newest read" || (one.pessimistic && atCommit);
+    return newest(key, readsNewest ? timestamp : one.startTs);
   };
   const read = (one: Open, key: string, locking: boolean): boolean => {
     if (locking && !hold(one, key)) return false;
@@ -124,12 +124,22 @@ export function modelHistory(shape: Shape, choices: readonly number[]): History 
   const finish = (one: Open, outcome: Transaction["outcome"], commitTs?: bigint): void => {
     open.delete(one.client);
     for (const key of one.held) if (locks.get(key) === one) locks.delete(key);
-    const { name, begin, startTs, pessimistic, accesses } = one;
+    const { name, begin: begunAt, startTs, pessimistic, accesses } = one;
     const end = outcome === "unknown" ? Infinity : now;
     const client = `c${one.client}`;
     // Steps are 10 apart: it asked in this one, before it was answered.
     const asked = commitTs === undefined ? Infinity : now;
-    const who = { name, client, begin, end, asked, outcome, startTs, commitTs, pessimistic };
+    const who = {
+      name,
+      client,
+      begin: begunAt,
+      end,
+      asked,
+      outcome,
+      startTs,
+      commitTs,
+      pessimistic,
+    };
     history.push({ ...who, stale: false, accesses });
   };
   const apply = (one: Open, commitTs: bigint): void => {

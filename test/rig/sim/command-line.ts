@@ -35,10 +35,10 @@ export async function said(
     columns: 80,
     elapsedMs: () => 1000,
     drain,
-    readLines: async (prompt, answer) => {
+    readLines: async (prompt, onLine) => {
       for (const line of typed) {
         result.out += prompt();
-        if (!(await answer(line))) return;
+        if (!(await onLine(line))) return;
       }
     },
     startWorkers: (count) => ({

@@ -143,10 +143,10 @@ test("a member whose name and URLs are too long does not join", () => {
 
 test("no ids for a split are issued at the limit of regions", () => {
   const cluster = bootstrapped();
-  const askAt = (size: number): string => {
+  const askAt = (length: number): string => {
     const state = cluster.stateOf(1);
     const { registry } = state.leadership!;
-    const counted = { ...registry, byStart: { ...registry.byStart, size } };
+    const counted = { ...registry, byStart: { ...registry.byStart, size: length } };
     cluster.node(1).state = { ...state, leadership: { ...state.leadership!, registry: counted } };
     const region = regionOf({ id: 2, peers: [voter(3, 1)] });
     const request = pd.AskBatchSplitRequest.make({

@@ -104,11 +104,11 @@ test("a first region that does not cover all keys is refused", () => {
 
 test("lookups answer by position, with zero for what is not found and each region once", () => {
   const cluster = bootstrapped();
-  const regions = [
+  const reported = [
     regionOf({ id: 4, end: "g", version: 2, peers: [voter(5, 1)] }),
     regionOf({ id: 2, start: "g", version: 2, peers: [voter(3, 1)] }),
   ];
-  cluster.call("ReportBatchSplit", { regions });
+  cluster.call("ReportBatchSplit", { regions: reported });
   const response = cluster.call("QueryRegion", {
     needBuckets: false,
     ids: [2, 77],

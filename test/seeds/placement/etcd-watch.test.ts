@@ -97,7 +97,7 @@ const MANY = 10_500;
 function withManyKeys(): Cluster {
   const cluster = bootstrapped();
   const batches = Array.from({ length: 105 }, (_, i) =>
-    txnOf(Array.from({ length: 100 }, (_, j) => putOp({ key: Key(`k${i}/${j}`) }))),
+    txnOf(Array.from({ length: 100 }, (_put, j) => putOp({ key: Key(`k${i}/${j}`) }))),
   );
   const tickets = batches.map((batch) => cluster.send(1, "Txn", batch));
   cluster.until(() => tickets.every((one) => cluster.answers.has(one)));

@@ -69,7 +69,7 @@ test("every member lists all members; only the leader reads, which etcd's client
     assert.ok(list.type === "reply" && list.reply.method === "MemberList");
     const { members } = list.reply.response;
     assert.equal(
-      members.map(({ id, clientURLs }) => `${id} ${clientURLs.join()}`),
+      members.map(({ id: member, clientURLs }) => `${member} ${clientURLs.join()}`),
       ["1 http://pd-1:2379", "2 http://pd-2:2379", "3 http://pd-3:2379"],
     );
     const read = cluster.ask(id, "Range", RangeRequest.make({ key: SAFE_POINT_KEY }));

@@ -181,20 +181,21 @@ test("each shape of partition cuts the links that its name says", () => {
   for (const shape of SHAPES) {
     for (let i = 0; i < 50; i++) {
       const { links, nodes: order } = drawCut(shape, nodes, random);
-      const isCut = (a: number, b: number): boolean => links.some(([x, y]) => x === a && y === b);
+      const isListed = (a: number, b: number): boolean =>
+        links.some(([x, y]) => x === a && y === b);
       assert.ok(links.length > 0 || shape === "star", shape);
       assert.is(new Set(links.map(String)).size, links.length, `${shape} names each link once`);
-      const symmetric = links.every(([a, b]) => isCut(b, a));
+      const symmetric = links.every(([a, b]) => isListed(b, a));
       assert.is(symmetric, !["one_way", "deaf", "mute"].includes(shape), shape);
       const [first] = order as [number];
       const others = order.slice(1);
-      if (shape === "bridge") assert.not(others.some((one) => isCut(first, one)));
-      if (shape === "isolate") assert.ok(others.every((one) => isCut(first, one)));
+      if (shape === "bridge") assert.not(others.some((one) => isListed(first, one)));
+      if (shape === "isolate") assert.ok(others.every((one) => isListed(first, one)));
       if (shape === "chain") assert.is(links.length, 5 * 4 - 2 * 4);
       if (shape === "ring") assert.is(links.length, 5 * 4 - 2 * 5);
       if (shape === "star") assert.is(links.length, 4 * 3);
-      if (shape === "deaf") assert.ok(others.every((one) => isCut(one, first)));
-      if (shape === "mute") assert.ok(others.every((one) => isCut(first, one)));
+      if (shape === "deaf") assert.ok(others.every((one) => isListed(one, first)));
+      if (shape === "mute") assert.ok(others.every((one) => isListed(first, one)));
     }
   }
   assert.ok(drawLinks(nodes, 0, random).length === 1);

@@ -110,7 +110,9 @@ test("a flush visits only the changed regions, and the manifest still describes 
   const { applyStates, boundaries } = node.state!.storage.tree;
   assert.is(boundaries.length, REGIONS);
   assert.equal(
-    Array.from(tree.entries(applyStates), ([, one]) => one).filter(({ applied }) => applied > 0),
+    Array.from(tree.entries(applyStates), ([, one]) => one).filter(
+      ({ applied: index }) => index > 0,
+    ),
     replicas(node.state!).map((replica) => applyStateOf(stores, replica)),
   );
   const { log } = stores.replicaAt(node, "z").raft;

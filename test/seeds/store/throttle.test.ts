@@ -121,8 +121,12 @@ function ready(change: Partial<typeof throttle>, settings: Partial<StoreConfig> 
 
 function put(cluster: Cluster, key: string, size: number): Ticket {
   const { node, replica } = cluster.leaderAt("");
-  const { region, peer } = replica;
-  const context = Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer });
+  const { region: descriptor, peer } = replica;
+  const context = Context.make({
+    regionId: descriptor.id,
+    regionEpoch: descriptor.regionEpoch,
+    peer,
+  });
   const request = RawPutRequest.make({ context, key: key as Key, value: new Uint8Array(size) });
   return cluster.ask(node, { method: "RawPut", request });
 }
@@ -136,8 +140,12 @@ function outcome(cluster: Cluster, ticket: Ticket): "waits" | "ok" | RegionError
 
 function readable(cluster: Cluster, key: string): boolean {
   const { node, replica } = cluster.leaderAt("");
-  const { region, peer } = replica;
-  const context = Context.make({ regionId: region.id, regionEpoch: region.regionEpoch, peer });
+  const { region: descriptor, peer } = replica;
+  const context = Context.make({
+    regionId: descriptor.id,
+    regionEpoch: descriptor.regionEpoch,
+    peer,
+  });
   const request = RawGetRequest.make({ context, key: key as Key });
   const reply = cluster.call(node, { method: "RawGet", request });
   return reply.method === "RawGet" && reply.response.regionError === undefined;

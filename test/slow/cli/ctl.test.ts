@@ -263,14 +263,14 @@ test("whatever is missing or another file's is a finding", () => {
 test("verify and dump end with 0 where all is whole and with 1 where something is damaged", () =>
   withStore(async (directory) => {
     const table = join(directory, TABLE);
-    const [text, dumped] = await Promise.all([
+    const [text, asJson] = await Promise.all([
       ctl("verify", "--data-dir", directory),
       ctl("dump", "--limit", "1", table),
     ]);
-    assert.equal([text.status, text.err, dumped.status], [0, "", 0]);
+    assert.equal([text.status, text.err, asJson.status], [0, "", 0]);
     assert.match(text.out, "node 3 of cluster 77: 2 log segments, 1 table");
     assert.match(text.out, "no damage\n");
-    assert.match(dumped.out, "key-000 = value 0");
+    assert.match(asJson.out, "key-000 = value 0");
     flip(table, 20);
     const damaged = await ctl("verify", "--data-dir", directory);
     assert.is(damaged.status, 1);

@@ -219,7 +219,10 @@ test("a write reads no record twice, and the definition only if no old record sh
         `${expected} KvPrewrite`,
       );
     }
-    const inserts = Array.from({ length: 20 }, (_, i) => () => items.insert(client, [10 + i], i));
+    const inserts = Array.from(
+      { length: 20 },
+      (_insert, i) => () => items.insert(client, [10 + i], i),
+    );
     methods.length = 0;
     await Promise.all(inserts.map((insert) => insert()));
     assert.ok(methods.filter((method) => method === "KvGet").length <= 2, methods.join());

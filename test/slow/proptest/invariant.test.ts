@@ -148,17 +148,17 @@ test("mistakes in an invariant are named", async () => {
 });
 
 test("an invariant's scans have their limit, in pages and in both directions", async () => {
-  const setup = async ({ txn }: Simulation): Promise<void> => {
+  const prepare = async ({ txn }: Simulation): Promise<void> => {
     for (const key of "abcde") await txn.put(key, "x");
     await txn.delete("b");
   };
   let seen = "";
-  const invariant = async (snapshot: Snapshot): Promise<void> => {
+  const holds = async (snapshot: Snapshot): Promise<void> => {
     for (const options of [{ limit: 3 }, { reverse: true }, { reverse: true, end: "e", limit: 1 }])
       for await (const { key } of snapshot.scan({ ...options, pageSize: 2 }))
         seen += String.fromCharCode(...key);
   };
-  await simulate(async () => undefined, { ...SMALL, setup, invariant });
+  await simulate(async () => undefined, { ...SMALL, setup: prepare, invariant: holds });
   assert.is(seen, "acdedcad");
 });
 

@@ -58,7 +58,7 @@ test("a signal ends a virtual wait", async () => {
   const { value } = await simulate(async ({ nowMs }) => {
     const begun = nowMs();
     const error = await sleepFor(500, undefined, { signal: AbortSignal.timeout(40) }).catch(
-      (error: unknown) => error,
+      (thrown: unknown) => thrown,
     );
     const { name, cause } = error as Error;
     return [name, (cause as Error).name, Math.round(nowMs() - begun)];

@@ -73,8 +73,8 @@ export const FEED_BUGS: readonly PlantedBug[] = [
     also: [
       {
         file: "engine/store/feed/rows.ts",
-        find: "startTs, forUpdateTs, generation }",
-        replace: "startTs, generation }",
+        find: "startTs, forUpdateTs }",
+        replace: "startTs }",
       },
     ],
   }),

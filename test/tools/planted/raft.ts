@@ -198,8 +198,8 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
     edits: [
       {
         file: "engine/raft/start.ts",
-        find: "return member(config, hardState, log, history, applied, nowMs, nowMs + config.electionMs);",
-        replace: "return member(config, hardState, log, history, applied, nowMs, nowMs);",
+        find: "const quietUntilMs = nowMs + config.electionMs;",
+        replace: "const quietUntilMs = nowMs;",
       },
     ],
     scenarios: ["raft-groups", "deposed-leaders"],

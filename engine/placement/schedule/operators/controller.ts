@@ -63,9 +63,9 @@ export function lastAdminOperator(holder: HasOperators, region: number): Operato
 
 /** Whether the schedule limit of `kind` allows another operator. */
 export function hasRoom(context: OperatorContext, kind: OperatorKind): boolean {
-  const count = context.scheduling.runningCounts[kind];
-  if (count >= MAX_OPERATORS) return false;
-  return kind === "admin" || kind === "split" || count < viewOf(context).settings[LIMITS[kind]];
+  const running = context.scheduling.runningCounts[kind];
+  if (running >= MAX_OPERATORS) return false;
+  return kind === "admin" || kind === "split" || running < viewOf(context).settings[LIMITS[kind]];
 }
 
 /** Starts an operator if its priority and all limits allow it. Otherwise returns the reason. */

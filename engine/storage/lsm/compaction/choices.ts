@@ -127,7 +127,8 @@ export const cutsOf = (
   inputs: readonly TableMeta[],
 ): readonly Key[] => {
   const leaving = new Set(inputs.map(({ number }) => number));
-  return cutsFor(version, cf, level, hull, dataBytes(inputs), config.tableBytes, leaving);
+  const sizes = { bytes: dataBytes(inputs), tableBytes: config.tableBytes };
+  return cutsFor(version, cf, level, hull, sizes, leaving);
 };
 
 /** Whether an input is corrupt, or a running compaction overlaps these levels and this range. */

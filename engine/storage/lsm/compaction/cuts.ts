@@ -22,8 +22,7 @@ export function cutsFor(
   cf: ColumnFamily,
   level: number,
   hull: KeyRange,
-  bytes: number,
-  tableBytes: number,
+  { bytes, tableBytes }: { readonly bytes: number; readonly tableBytes: number },
   leaving: ReadonlySet<number>,
 ): readonly Key[] {
   let under = LAST;

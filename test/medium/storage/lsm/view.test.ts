@@ -264,7 +264,7 @@ test("a prefix lookup finds the same version as a cursor", async () => {
 function wideLevel(tables: MemoryTables, tableCount: number): KvView {
   const size = 10_000 / tableCount;
   const run = Array.from({ length: tableCount }, (_, t) => {
-    const pairs = Array.from({ length: size }, (_, i): Pair => [
+    const pairs = Array.from({ length: size }, (_pair, i): Pair => [
       Key(String(t * size + i).padStart(4, "0")),
       valueOf(i),
     ]);

@@ -238,10 +238,13 @@ test("a missing or truncated table is reported with its key range, and the rest 
   const [missing, ...others] = damage(withFile(image, file, undefined));
   assert.equal([missing?.file, missing?.detail, others], [file, "the table is missing", []]);
   assert.ok(missing!.start < missing!.end);
-  const bytes = image.get(file)!;
-  const [cut] = damage(withFile(image, file, bytes.slice(1)));
-  assert.match(cut!.detail, `the table has ${bytes.length - 1} bytes instead of ${bytes.length}`);
-  assert.is(damage(withFile(image, file, Uint8Array.from([...bytes, 0]))).length, 1);
+  const content = image.get(file)!;
+  const [cut] = damage(withFile(image, file, content.slice(1)));
+  assert.match(
+    cut!.detail,
+    `the table has ${content.length - 1} bytes instead of ${content.length}`,
+  );
+  assert.is(damage(withFile(image, file, Uint8Array.from([...content, 0]))).length, 1);
 });
 
 test("a store whose manifest or log is missing is refused by name", () => {

@@ -256,7 +256,7 @@ test("a cut of everything is the whole film, and a cut of a stretch what reaches
       (time, i) => time <= window.beginUs && states.node[i] === node && states.group[i] === group,
     );
   for (const node of [0, 1, 2, 3]) {
-    const group = node === 3 ? 0 : (whole.states.group.find((one) => one > 0) ?? 0);
+    const group = node === 3 ? 0 : (whole.states.group.find((id) => id > 0) ?? 0);
     const [a, b] = [at(whole.states, node, group), at(part.states, node, group)];
     assert.is(part.states.applied[b], whole.states.applied[a]);
     assert.is(part.states.timeUs[b], whole.states.timeUs[a]);

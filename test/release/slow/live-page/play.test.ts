@@ -78,10 +78,10 @@ test("what is wrong with a play is named", () => {
 });
 
 test("a fault lasts until it is taken back, and until then it shows at every moment", () => {
-  const at = (atUs: number, userAction: UserAction): Action => ({
+  const at = (atUs: number, done: UserAction): Action => ({
     atUs,
     after: atUs,
-    deed: userAction,
+    deed: done,
   });
   const actions = [
     at(10, { type: "crash", machine: "store 1", power: false }),
@@ -135,8 +135,8 @@ test("a pause ends where the process does", () => {
 });
 
 test("links are told by their ends, both directions as one, those of one node together", () => {
-  const cut = (...links: (readonly [string, string])[]): string =>
-    describeUserAction({ type: "cut", links });
+  const cut = (...pairs: (readonly [string, string])[]): string =>
+    describeUserAction({ type: "cut", links: pairs });
   assert.is(cut(["a", "b"], ["b", "a"], ["c", "a"]), "cut: a ↔ b; a ← c");
   assert.is(cut(["a", "b"], ["c", "a"], ["a", "d"]), "cut: a → b, d; a ← c");
   assert.is(cut(["a", "b"], ["d", "c"], ["c", "d"]), "cut: a → b, c ↔ d");

@@ -156,7 +156,7 @@ async function runKubelet(): Promise<never> {
       if (pods.get(name)?.metadata.uid !== uid) events.push(`replace ${name}`);
       pods.set(name, pod);
     }
-    for (const pod of items.filter(({ status }) => status.containerStatuses === undefined)) {
+    for (const pod of items.filter(({ status: ofPod }) => ofPod.containerStatuses === undefined)) {
       if (nodes.includes(pod)) await setState(pod.metadata.name, "ready");
       else await runCommand(pod);
     }

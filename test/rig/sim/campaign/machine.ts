@@ -59,25 +59,25 @@ export const machine = (answer: Answer = good): Machine => ({
 });
 
 /** Runs one process to its end. */
-export async function onMachine(machine: Machine, line: string): Promise<Ended> {
+export async function onMachine(computer: Machine, line: string): Promise<Ended> {
   const ended = { status: 0, out: "", err: "", ran: [] as string[] };
   let [nowMs, runs] = [0, 0];
   let interrupt = (): void => undefined;
   let tick = interrupt;
   const open: CampaignHost["open"] = (directory) => {
     const path = `${directory}/runs.jsonl`;
-    const whole = (machine.files.get(path) ?? "").replace(/[^\n]*$/, "");
-    machine.files.set(path, whole);
+    const whole = (computer.files.get(path) ?? "").replace(/[^\n]*$/, "");
+    computer.files.set(path, whole);
     const files = {
       lines: whole.split("\n").slice(0, -1),
       append(text: string) {
-        if (runs > machine.fullAfter) return "no space left on device";
-        machine.files.set(path, (machine.files.get(path) ?? "") + text);
+        if (runs > computer.fullAfter) return "no space left on device";
+        computer.files.set(path, (computer.files.get(path) ?? "") + text);
         return undefined;
       },
       sync: () => undefined,
       write(name: string, text: string) {
-        machine.files.set(`${directory}/${name}`, text);
+        computer.files.set(`${directory}/${name}`, text);
         return undefined;
       },
       close: () => undefined,
@@ -99,9 +99,9 @@ export async function onMachine(machine: Machine, line: string): Promise<Ended> 
         count,
         run(job, done) {
           runs += 1;
-          if (runs > machine.interruptAfter) return interrupt();
+          if (runs > computer.interruptAfter) return interrupt();
           if (job.tally === true) ended.ran.push(`${job.scenario}/${job.seed}`);
-          const summary = { ...machine.answer(job, before), before: [...before] };
+          const summary = { ...computer.answer(job, before), before: [...before] };
           before.push(job);
           for (const endMs = nowMs + summary.wallSeconds * 1000; nowMs < endMs; tick()) {
             nowMs = Math.min(endMs, nowMs + 1000);
@@ -113,12 +113,12 @@ export async function onMachine(machine: Machine, line: string): Promise<Ended> 
       };
     },
     campaigns: {
-      build: () => machine.build,
+      build: () => computer.build,
       origin: () => NO_CAMPAIGNS.origin(),
       open,
       openReports: open,
       read(directory) {
-        const text = machine.files.get(`${directory}/runs.jsonl`);
+        const text = computer.files.get(`${directory}/runs.jsonl`);
         if (text === undefined) return { ok: false, problem: `${directory} holds no campaign` };
         return { ok: true, lines: text.split("\n").slice(0, -1) };
       },
@@ -130,8 +130,8 @@ export async function onMachine(machine: Machine, line: string): Promise<Ended> 
       onInterrupt: (act) => void (interrupt = act),
     },
     readFile: (path) =>
-      machine.files.has(path)
-        ? { ok: true, bytes: Buffer.from(machine.files.get(path)!) }
+      computer.files.has(path)
+        ? { ok: true, bytes: Buffer.from(computer.files.get(path)!) }
         : { ok: false, problem: "no such file" },
     writeFile: () => undefined,
     writePicture: () => ({ ok: false, problem: "no disk" }),

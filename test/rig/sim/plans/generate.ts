@@ -81,10 +81,17 @@ export const plans: fc.Arbitrary<Plan> = fc
 /** The plan as a scenario file, without a duration. */
 export function definitionOf({ stores, members, clientZones, faults, steps }: Plan): object {
   const zones = ZONES.map((name, i) => [name, { stores: stores[i], members: members[i] }]);
-  const timed = ({ at, lasts, ...rest }: { at: number; lasts?: number }): object => ({
+  const timed = ({
+    at: begin,
+    lasts: length,
+    ...rest
+  }: {
+    at: number;
+    lasts?: number;
+  }): object => ({
     ...rest,
-    at: `${at}s`,
-    ...(lasts !== undefined && { for: lasts === Infinity ? "forever" : `${lasts}s` }),
+    at: `${begin}s`,
+    ...(length !== undefined && { for: length === Infinity ? "forever" : `${length}s` }),
   });
   return {
     cluster: { zones: Object.fromEntries(zones), clientZone: clientZones, regions: 1 },

@@ -56,10 +56,10 @@ export async function checkUnderFaults(
     }
     const calls = run.trials.flatMap(({ history }) => history.calls);
     const errors = calls.filter(({ outcome }) => outcome !== "ok").length;
-    const faults = new Set(run.trials.flatMap(({ round }) => round.acted ?? [])).size;
+    const injected = new Set(run.trials.flatMap(({ round }) => round.acted ?? [])).size;
     const seconds = Math.round((performance.now() - startMs) / 1000);
     console.log(
-      `# ${sort}: ${faults} faults, ${calls.length} calls, ${errors} errors, ${seconds} s`,
+      `# ${sort}: ${injected} faults, ${calls.length} calls, ${errors} errors, ${seconds} s`,
     );
   } catch (error) {
     tally.failed(sort, error);

@@ -64,8 +64,8 @@ export function coprocessorCase(dice: Dice): Case {
 /** In a generated query, an error would depend on how many rows a store evaluates at once. */
 export function queryErrors(): Case {
   const { MultiplyInt, ModIntSignedSigned } = ScalarFuncSig;
-  const selecting = (label: string, condition: Expr): Step => {
-    const data = text(encodePlan([tableScan(), where(condition)], 3, { flags: SELECT_FLAGS }));
+  const selecting = (label: string, predicate: Expr): Step => {
+    const data = text(encodePlan([tableScan(), where(predicate)], 3, { flags: SELECT_FLAGS }));
     const ranges = [{ start: rowKey(0), end: rowKey(IDS) }];
     return labelled(
       label,
@@ -131,7 +131,7 @@ function query(dice: Dice): Step {
     flags: SELECT_FLAGS,
     // In a chunk, equal decimals may have different bytes.
     encodeType:
-      !executors.some(({ aggregation }) => aggregation) && dice.chance(0.3)
+      !executors.some(({ aggregation: grouping }) => grouping) && dice.chance(0.3)
         ? tipb.EncodeType.TypeChunk
         : tipb.EncodeType.TypeDefault,
   });
@@ -199,11 +199,11 @@ function top(dice: Dice, columns: number, idColumn: number): Top {
 
 function aggregation(dice: Dice, columns: number, tp: ExecType): Top {
   const { Count, Sum, Min, Max, First, Agg_BitXor } = ExprType;
-  const aggFunc = dice.some([Count, Sum, Min, Max, First, Agg_BitXor]).map((tp) =>
+  const aggFunc = dice.some([Count, Sum, Min, Max, First, Agg_BitXor]).map((kind) =>
     Expr.make({
-      tp,
+      tp: kind,
       children: [operand(dice, columns)],
-      fieldType: tp === Sum ? DECIMAL : fieldType,
+      fieldType: kind === Sum ? DECIMAL : fieldType,
     }),
   );
   const groupBy = Array.from({ length: dice.between(0, 2) }, () => operand(dice, columns));

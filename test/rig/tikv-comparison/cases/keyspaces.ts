@@ -81,8 +81,8 @@ const keysOfTidb = (): Step[] => [
 ];
 
 function management(): Step[] {
-  const state = (name: string, state: string): Step =>
-    http(`PUT ${ROUTES}/${name}/state`, { state });
+  const state = (name: string, next: string): Step =>
+    http(`PUT ${ROUTES}/${name}/state`, { state: next });
   return [
     pd("LoadKeyspace", "DEFAULT", { name: "DEFAULT" }),
     pd("LoadKeyspace", "of no keyspace", { name: "none" }),

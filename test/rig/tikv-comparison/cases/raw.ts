@@ -43,7 +43,7 @@ function rawStep(
     { ttls: keys.map(() => ttl()!) },
   ]);
   const put = store("RawPut", { cf, key, value: value(), ttl: ttl(), forCas });
-  const pairs = keys.map((key) => ({ key, value: value() }));
+  const pairs = keys.map((one) => ({ key: one, value: value() }));
   const batchPut = store("RawBatchPut", { cf, pairs, forCas, ...(hasTtl && ttls) });
   const expected = dice.chance(0.4) ? { previousNotExist: true } : { previousValue: value() };
   return dice.pick([

@@ -33,8 +33,8 @@ export const transactionEdges = (): Case[] =>
     fixedCase(PART, [...steps, releaseAll("@"), releaseAll("@m"), releaseAll("@x")]),
   );
 
-const releaseAll = (at: string): Step =>
-  store("KvResolveLock", { txnInfos: ["t0", "t2", "t4"].map((txn) => ({ txn })) }, { at });
+const releaseAll = (ts: string): Step =>
+  store("KvResolveLock", { txnInfos: ["t0", "t2", "t4"].map((txn) => ({ txn })) }, { at: ts });
 
 const get = (key: string, version: string): StoreStep =>
   store("KvGet", { key, version }, { at: key });

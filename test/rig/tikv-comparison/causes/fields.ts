@@ -66,7 +66,9 @@ function differsInRecordDetail({
   if (path === "info.lock.versionsToLastChange") return rutile !== undefined;
   const holders = [parents.tikv["startTs"], parents.rutile["startTs"]];
   const isHolder = (txn: Json | undefined): boolean =>
-    callsFor(earlier, txn, "KvPessimisticLock", "KvPrewrite").some(({ step }) => sharesLock(step));
+    callsFor(earlier, txn, "KvPessimisticLock", "KvPrewrite").some(({ step: sent }) =>
+      sharesLock(sent),
+    );
   return path.startsWith("info.lock.") && holders[0] !== holders[1] && holders.every(isHolder);
 }
 

@@ -91,10 +91,10 @@ function missesDeletedKey({ step, replies, earlier }: Difference): boolean {
     return false;
   const key = JSON.stringify(requestOf(step)["key"]);
   const last = earlier.findLast(
-    ({ step, reply }) =>
-      (isCallOf(step, "RawPut", "RawBatchPut", "RawDelete", "RawBatchDelete") ||
+    ({ step: sent, reply }) =>
+      (isCallOf(sent, "RawPut", "RawBatchPut", "RawDelete", "RawBatchDelete") ||
         reply["succeed"] === true) &&
-      JSON.stringify(step).includes(key),
+      JSON.stringify(sent).includes(key),
   );
   return last !== undefined && isCallOf(last.step, "RawDelete", "RawBatchDelete");
 }

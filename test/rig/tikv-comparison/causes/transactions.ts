@@ -108,7 +108,8 @@ function readsBelowPushedLock({ step, replies: { tikv, rutile }, earlier }: Diff
   return [tikv, ...((tikv["pairs"] ?? []) as Json[])].some((part) => {
     const txn = fieldAt(part, "error.locked.lockVersion");
     const promises = callsFor(earlier, txn, "KvCheckTxnStatus", "KvTxnHeartBeat").map(
-      ({ step, reply }) => fieldAt(reply, "lockInfo.minCommitTs") ?? requestOf(step)["minCommitTs"],
+      ({ step: sent, reply }) =>
+        fieldAt(reply, "lockInfo.minCommitTs") ?? requestOf(sent)["minCommitTs"],
     );
     return hasRenewedLock(earlier, txn) && promises.some((ts) => magnitudeOf(ts) > version);
   });
@@ -119,7 +120,7 @@ function remembersOverlappedRollback(difference: Difference): boolean {
   const { step, earlier, replies } = difference;
   const txn = transactionOf(step);
   const isCommitTs = earlier.some(
-    ({ step, reply }) => commitTsOf(step) === txn && !hasFailed(reply),
+    ({ step: sent, reply }) => commitTsOf(sent) === txn && !hasFailed(reply),
   );
   const rollbacks = callsFor(difference.earlier, txn, "KvBatchRollback", "KvResolveLock");
   if (txn === undefined || !isCommitTs || rollbacks.length === 0) return false;
@@ -143,8 +144,8 @@ function namesFirstCommit({ step, path, tikv, rutile, earlier }: Difference): bo
     "KvCommit",
     "KvResolveLock",
     "KvPrewrite",
-  ).flatMap(({ step, reply }) => [
-    commitTsOf(step),
+  ).flatMap(({ step: sent, reply }) => [
+    commitTsOf(sent),
     reply["commitVersion"],
     reply["onePcCommitTs"],
   ]);
@@ -157,17 +158,17 @@ function namesCommitInPrewrite({ step, path, tikv, rutile, earlier }: Difference
     isCallOf(step, "KvPrewrite") &&
     (path === "minCommitTs" || path === "onePcCommitTs") &&
     tikv === undefined &&
-    commits.some(({ step, reply }) => rutile === (reply["commitVersion"] ?? commitTsOf(step)))
+    commits.some(({ step: sent, reply }) => rutile === (reply["commitVersion"] ?? commitTsOf(sent)))
   );
 }
 
 function commitsLateSecondary({ step, replies, earlier }: Difference): boolean {
   const key = fieldAt(replies.tikv, "error.commitTsExpired.key");
   const isAsyncSecondary = callsFor(earlier, transactionOf(step), "KvPrewrite").some(
-    ({ step, reply }) =>
+    ({ step: sent, reply }) =>
       has(reply, "minCommitTs") &&
-      requestOf(step)["primaryLock"] !== key &&
-      mutationsOf(step).some((mutation) => mutation["key"] === key),
+      requestOf(sent)["primaryLock"] !== key &&
+      mutationsOf(sent).some((mutation) => mutation["key"] === key),
   );
   return isCallOf(step, "KvResolveLock") && isAsyncSecondary && isEmpty(replies.rutile);
 }
@@ -189,9 +190,9 @@ function looksBelowSharedLock({ step, replies: { tikv, rutile }, earlier }: Diff
   const [txn, { primaryKey }] = [transactionOf(step), requestOf(step)];
   if (mayHaveCommitted(earlier, txn)) return has(rutile, "commitVersion");
   const rollbacks = callsFor(earlier, txn, "KvBatchRollback", "KvCheckTxnStatus").filter(
-    ({ step, reply }) =>
+    ({ step: sent, reply }) =>
       says(reply, "action", /^(TTLExpire|LockNotExist)Rollback$/) ||
-      (requestOf(step)["keys"] as Json[] | undefined)?.includes(primaryKey!) === true,
+      (requestOf(sent)["keys"] as Json[] | undefined)?.includes(primaryKey!) === true,
   );
   return rollbacks.length > 0
     ? isEmpty(rutile)
@@ -213,7 +214,7 @@ function refusesLateSharedLock(difference: Difference): boolean {
 function insertsOverFlushedDelete({ step, replies, earlier }: Difference): boolean {
   const key = fieldAt(replies.tikv, "errors.alreadyExist.key");
   const last = callsFor(earlier, transactionOf(step), "KvFlush")
-    .flatMap(({ step }) => mutationsOf(step))
+    .flatMap(({ step: sent }) => mutationsOf(sent))
     .findLast((mutation) => mutation["key"] === key && mutation["op"] !== "CheckNotExists");
   return isCallOf(step, "KvFlush") && last?.["op"] === "Del" && isEmpty(replies.rutile);
 }

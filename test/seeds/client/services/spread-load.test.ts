@@ -52,13 +52,13 @@ async function withStore(
   const mock = new MockCluster(isRaw ? "raw" : "transactional", regions);
   const { transport } = mock.connect().ports;
   let startMs = Infinity;
-  const queued: Transport["tikv"] = async (to, call, options) => {
+  const queued: Transport["tikv"] = async (to, sent, options) => {
     const now = (mock.nowMs - startMs) / deadlineMs;
-    const { regionId } = (call.request as { readonly context: Context }).context;
+    const { regionId } = (sent.request as { readonly context: Context }).context;
     const ms = now < 0 || to !== "s1" ? 0 : (store(now, regionId) - now) * deadlineMs;
     await mock.sleep(Math.min(ms, options.timeoutMs), options.signal);
     if (options.signal?.aborted === true) return CANCELLED;
-    return ms >= options.timeoutMs ? LOST : transport.tikv(to, call, options);
+    return ms >= options.timeoutMs ? LOST : transport.tikv(to, sent, options);
   };
   const keyIn = (regionId: number): string => rowKey(Math.ceil(((regionId - 1) * ROWS) / regions));
   const clients = Array.from({ length: setting.clients }, (): Clients => {
