@@ -19,9 +19,7 @@ type Change =
   | { readonly type: "write"; readonly offset: number; readonly bytes: Uint8Array }
   | { readonly type: "resize"; readonly size: number };
 
-/**
- * Durable bytes that unsynced changes have covered: what stood from `offset` to the durable end.
- */
+/** The bytes that stood at `offset` before an unsynced change. */
 interface Covered {
   readonly offset: number;
   readonly bytes: Uint8Array;
@@ -34,7 +32,8 @@ export class Content {
   #isShared = false;
   #size = 0;
   #durableSize = 0;
-  #covered: Covered | undefined;
+  /** The oldest first. Putting them back, the newest first, gives the durable bytes. */
+  #covered: Covered[] = [];
   #changes: Change[] = [];
   /** What the medium holds of each stale sector, by its number. */
   #stale = new Map<number, Uint8Array>();
@@ -59,7 +58,7 @@ export class Content {
   /** Writes at `offset`, which may lie behind the end: the gap reads as zeros. Borrows `given`. */
   write(offset: number, given: Uint8Array): void {
     const bytes = given.slice();
-    this.#cover(offset);
+    this.#cover(offset, offset + bytes.length);
     this.#put(offset, bytes);
     this.#size = Math.max(this.#size, offset + bytes.length);
     this.#changes.push({ type: "write", offset, bytes });
@@ -67,7 +66,7 @@ export class Content {
 
   resize(size: number): void {
     if (size === this.#size) return;
-    this.#cover(size);
+    this.#cover(size, this.#size);
     this.#cut(size);
     this.#changes.push({ type: "resize", size });
     if (size === 0) {
@@ -83,7 +82,7 @@ export class Content {
       for (const change of this.#changes) if (change.type === "resize") this.#cutStale(change.size);
     }
     if (this.#changes.length > 0) this.#changes = [];
-    this.#covered = undefined;
+    if (this.#covered.length > 0) this.#covered = [];
     this.#durableSize = this.#size;
   }
 
@@ -188,7 +187,7 @@ export class Content {
     copy.#isShared = this.#isShared = true;
     copy.#size = this.#size;
     copy.#durableSize = this.#durableSize;
-    copy.#covered = this.#covered;
+    copy.#covered = [...this.#covered];
     copy.#changes = [...this.#changes];
     copy.#stale = new Map(this.#stale);
     copy.#bad = new Set(this.#bad);
@@ -253,24 +252,18 @@ export class Content {
   /** The durable bytes of [start, end), zeros behind the durable end. */
   #durable(start: number, end: number): Uint8Array {
     const bytes = new Uint8Array(end - start);
-    const covered = this.#covered;
-    const visible = Math.min(covered === undefined ? this.#durableSize : covered.offset, end);
-    if (visible > start) bytes.set(this.read(start, visible - start));
-    if (covered !== undefined && covered.offset < end) {
-      bytes.set(covered.bytes.subarray(0, end - covered.offset), covered.offset - start);
+    bytes.set(this.#bytes.subarray(start, Math.min(this.#durableSize, end)));
+    for (const { offset, bytes: old } of this.#covered.toReversed()) {
+      const [from, until] = [Math.max(start, offset), Math.min(end, offset + old.length)];
+      if (from < until) bytes.set(old.subarray(from - offset, until - offset), from - start);
     }
     return bytes;
   }
 
-  /** Remembers the durable bytes from `offset` on before they are written over. */
-  #cover(offset: number): void {
-    const covered = this.#covered;
-    const until = covered === undefined ? this.#durableSize : covered.offset;
-    if (offset >= until) return;
-    const bytes = new Uint8Array(this.#durableSize - offset);
-    bytes.set(this.read(offset, until - offset));
-    if (covered !== undefined) bytes.set(covered.bytes, until - offset);
-    this.#covered = { offset, bytes };
+  /** Remembers the bytes of [offset, end) below the durable end, before they are changed. */
+  #cover(offset: number, end: number): void {
+    const until = Math.min(end, this.#durableSize);
+    if (offset < until) this.#covered.push({ offset, bytes: this.read(offset, until - offset) });
   }
 
   #cut(size: number): void {

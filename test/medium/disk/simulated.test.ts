@@ -2,6 +2,7 @@ import * as assert from "uvu/assert";
 import * as fc from "fast-check";
 import { Ticket } from "../../../engine/base/ids.ts";
 import type { DiskOperation } from "../../../engine/storage/disk.ts";
+import { Content } from "../../../sim/disk/content.ts";
 import { SimulatedDisk } from "../../../sim/disk/disk.ts";
 import { HEALTHY_DISK } from "../../../sim/disk/model.ts";
 import { generator } from "../../rig/disk/random.ts";
@@ -48,6 +49,28 @@ test("synced bytes survive a loss of power whatever is written behind them", asy
         assert.ok(left.subarray(synced).every((byte) => byte === 0 || byte === 2));
       },
     ),
+    { numRuns: 200 },
+  );
+});
+
+test("a loss of power may undo any overwrites and truncations, also in a clone", async () => {
+  const change = fc.record({ at: fc.nat(2000), length: fc.option(fc.nat(700), { freq: 3 }) });
+  await fc.assert(
+    fc.property(fc.nat(1500), fc.array(change), fc.array(change), (size, synced, unsynced) => {
+      const content = new Content();
+      content.write(0, filled(size, 255));
+      const make = ({ at, length }: (typeof synced)[number], i: number): void =>
+        length === null ? content.resize(at) : content.write(at, filled(length, i + 1));
+      synced.forEach(make);
+      content.sync();
+      const durable = content.read(0, content.size);
+      const copies = unsynced.map((one, i) => (make(one, 100 + i), content.clone()));
+      for (const one of [...copies, content]) {
+        // The least draw takes the oldest state of each sector and of the size.
+        one.settle(() => 0, 0);
+        assert.equal(one.read(0, one.size), durable);
+      }
+    }),
     { numRuns: 200 },
   );
 });
