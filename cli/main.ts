@@ -4,6 +4,7 @@
  * status 2.
  */
 import { existsSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
 import {
   commandLine,
@@ -82,5 +83,10 @@ function loadSim(): Promise<typeof Sim> {
   const wantsModules =
     process.env["npm_lifecycle_event"] === "sim" ||
     process.argv.some((argument) => argument.startsWith("--never-run"));
-  return wantsModules && existsSync(compiled) ? import(compiled.href) : import("./sim/sim.ts");
+  if (wantsModules && existsSync(compiled)) return import(compiled.href);
+  // The cache is executable, so it lies beside the code and not in a directory that all users
+  // share. Node does without it if the package is read-only, and prefers `NODE_COMPILE_CACHE`.
+  const { enableCompileCache } = process.getBuiltinModule("node:module");
+  enableCompileCache(fileURLToPath(new URL("../compile-cache", import.meta.url)));
+  return import("./sim/sim.ts");
 }

@@ -232,6 +232,8 @@ for (const name of Object.keys(INCLUDED)) {
 }
 files.set("build-name", buildName());
 updateBundle(FOLDER, files);
+// `rutile sim` fills this cache, which would keep the chunks of every earlier build.
+rmSync(join(dist, "compile-cache"), { recursive: true, force: true, maxRetries: 3 });
 for (const module of REPLACED) {
   const file = join(dist, `${module}.js`);
   const bundled = slashed(relative(dirname(file), join(FOLDER, basename(file))));

@@ -1,4 +1,7 @@
-/** V8 settings for a process that runs only a node. Flags given to Node take precedence. */
+/**
+ * V8 settings for a process that runs only a node or the simulator. Flags given to Node take
+ * precedence.
+ */
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
 import { countedGrowthPercent, heapGrowthPercent, isFlagGiven } from "../../runtime/memory.ts";
 import { collectBuffers, garbageCollector } from "../../runtime/jobs/buffer-gc.ts";
@@ -26,6 +29,13 @@ export function limitInlining(): void {
 export function optimiseEarly(): void {
   if (!IS_KNOWN_V8 || isFlagGiven(/invocation-count/)) return;
   setTimeout(() => setFlagsFromString("--invocation-count-for-maglev=40"), START_UP_MS).unref();
+}
+
+/** A simulated run calls thousands of functions too rarely to repay their optimisation. */
+export function optimiseLate(): void {
+  if (!IS_KNOWN_V8 || isFlagGiven(/invocation-count/)) return;
+  setFlagsFromString("--invocation-count-for-maglev=3000");
+  setFlagsFromString("--invocation-count-for-turbofan=30000");
 }
 
 /**

@@ -14,6 +14,7 @@ import { readLines } from "./lines.ts";
 import { addCommands, main } from "./commands.ts";
 import { COVERAGE_FLAG, PATIENT, startWorkers, WORKER } from "./workers.ts";
 import { tinted, wantsColour } from "../common/tint.ts";
+import { keepHiddenClasses, limitInlining, optimiseLate } from "../common/v8-flags.ts";
 import { hostFor, loadScenario } from "./scenarios/load.ts";
 import { noteWrite, showActivity } from "./silence.ts";
 import { withInvocation } from "./invocation.ts";
@@ -64,6 +65,11 @@ const HOST: Host = {
 
 /** Runs `rutile sim` with the arguments behind `sim`; sets the exit status of the process. */
 export async function sim(argv: readonly string[]): Promise<void> {
+  // These come after the modules have loaded, because a compile cache is valid for one set of
+  // flags.
+  limitInlining();
+  keepHiddenClasses();
+  optimiseLate();
   process.exitCode = await main(argv, NAMED_SCENARIOS, HOST);
 }
 
