@@ -173,7 +173,8 @@ test("the release check runs every file of its groups, and the batches every lon
   };
   assert.equal(omitted("batches", "long", filesOf("long")), []);
   const clients = ["tikv-clients", "release/tikv-clients"].flatMap(filesOf);
-  assert.equal(omitted("release", "tikv-clients", clients), []);
+  // `all-faults` includes its faults.
+  assert.equal(omitted("release", "tikv-clients", clients), ["common-faults.test.ts"]);
 });
 
 test("a resumed check repeats only the failed steps, and only on the same inputs", () => {
