@@ -1,7 +1,7 @@
 import * as assert from "uvu/assert";
 import { TickTimer } from "../../../engine/service/tick-timer.ts";
 import { suite } from "../../harness.ts";
-import { ManualTimers } from "../../rig/service/fakes.ts";
+import { ManualTimers } from "../../../sim/parts/admission/timers.ts";
 
 const test = suite("the timer of ticks");
 

@@ -11,7 +11,7 @@ import {
   ModelStore,
   mutations,
   served,
-} from "../../rig/service/model-store.ts";
+} from "../../../sim/parts/admission/model.ts";
 
 const test = suite("service/admission-laws");
 

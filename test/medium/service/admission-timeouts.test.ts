@@ -6,7 +6,9 @@ import {
   type ModelCall,
   ModelStore,
   served,
-} from "../../rig/service/model-store.ts";
+} from "../../../sim/parts/admission/model.ts";
+import { Key } from "../../../engine/base/bytes.ts";
+import { Mutation } from "../../../engine/protocol/gen/kvrpcpb.ts";
 
 const test = suite("service/admission-timeouts");
 
@@ -123,7 +125,8 @@ test("a steady loader that loses a few calls to its timeout is not refused", () 
 });
 
 test("a loader whose queue exceeds its timeout needs no more repeats than the Rust client makes", () => {
-  const spec: CallSpec = { method: "KvPrewrite", grpcTimeoutMs: 2000 };
+  const fields = { mutations: [Mutation.make({ key: Key("k") })] };
+  const spec: CallSpec = { method: "KvPrewrite", fields, grpcTimeoutMs: 2000 };
   const store = new ModelStore(10);
   const queue = store.connect();
   store.latencyMs = 100;

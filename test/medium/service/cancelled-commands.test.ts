@@ -12,7 +12,8 @@ import { batchHandler } from "../../../engine/service/batch-commands.ts";
 import { SimulatedCall } from "../../../sim/cluster/service/call.ts";
 import { callOf } from "../../../sim/workloads/calls.ts";
 import { suite } from "../../harness.ts";
-import { ManualTimers, RecordingServer } from "../../rig/service/fakes.ts";
+import { RecordingServer } from "../../rig/service/fakes.ts";
+import { ManualTimers } from "../../../sim/parts/admission/timers.ts";
 
 const test = suite("service/cancelled-commands");
 

@@ -1,7 +1,7 @@
 /** Admission for callers that leave unnoticed, as those of client-go do. */
 import * as assert from "uvu/assert";
 import { suite } from "../../harness.ts";
-import { type ModelCall, ModelStore, mutations } from "../../rig/service/model-store.ts";
+import { type ModelCall, ModelStore, mutations } from "../../../sim/parts/admission/model.ts";
 
 const test = suite("service/hidden-deadlines");
 

@@ -3,12 +3,23 @@ import * as assert from "uvu/assert";
 import { AdmissionQueue } from "../../../engine/service/admission/queue.ts";
 import { ReplyGate } from "../../../engine/service/admission/reply-gate.ts";
 import { suite } from "../../harness.ts";
-import { type CallSpec, ModelStore } from "../../rig/service/model-store.ts";
+import { type CallSpec, ModelStore } from "../../../sim/parts/admission/model.ts";
+import { Key } from "../../../engine/base/bytes.ts";
+import { Mutation } from "../../../engine/protocol/gen/kvrpcpb.ts";
 
 const test = suite("service/own-transaction");
 
 const START_TS = 1n << 40n;
-const OWN = { startVersion: START_TS, lockTs: START_TS, keys: ["k"], key: "k", primaryKey: "k" };
+const key = Key("k");
+const OWN = {
+  startVersion: START_TS,
+  lockTs: START_TS,
+  keys: [key],
+  key,
+  primaryKey: key,
+  primaryLock: key,
+  mutations: [Mutation.make({ key })],
+};
 const LOCK: CallSpec = {
   method: "KvPessimisticLock",
   fields: { ...OWN, forUpdateTs: START_TS, isFirstLock: true },

@@ -12,7 +12,8 @@ import { responseBytes } from "../../../engine/protocol/sizes.ts";
 import { AdmissionQueue } from "../../../engine/service/admission/queue.ts";
 import { needsRoom, ReplyGate, SMALL_BYTES } from "../../../engine/service/admission/reply-gate.ts";
 import { suite } from "../../harness.ts";
-import { ManualTimers, RecordingServer } from "../../rig/service/fakes.ts";
+import { RecordingServer } from "../../rig/service/fakes.ts";
+import { ManualTimers } from "../../../sim/parts/admission/timers.ts";
 
 const test = suite("service/reply-gate");
 

@@ -22,7 +22,8 @@ import { STAND_IN_ID } from "../../../engine/service/safe-lookups/stand-in.ts";
 import { borderAbove, TopRegion } from "../../../engine/service/scans/top-region.ts";
 import type { StoreState } from "../../../engine/store/index.ts";
 import { suite } from "../../harness.ts";
-import { ManualTimers, RecordingServer } from "../../rig/service/fakes.ts";
+import { RecordingServer } from "../../rig/service/fakes.ts";
+import { ManualTimers } from "../../../sim/parts/admission/timers.ts";
 
 const test = suite("service/scans");
 

@@ -1,38 +1,6 @@
-/** Ports of the request path that a test drives by hand. */
+/** A server of the request path that a test answers by hand. */
 import { Ticket } from "../../../engine/base/ids.ts";
-import type { Server, Timers, Waiter } from "../../../engine/service/ports.ts";
-
-interface Timer {
-  readonly atMs: number;
-  readonly run: () => void;
-}
-
-export class ManualTimers implements Timers<Timer> {
-  readonly pending: Set<Timer> = new Set();
-  #nowMs = 0;
-
-  nowMs(): number {
-    return this.#nowMs;
-  }
-
-  set(ms: number, run: () => void): Timer {
-    const timer = { atMs: this.#nowMs + ms, run };
-    this.pending.add(timer);
-    return timer;
-  }
-
-  clear(timer: Timer): void {
-    this.pending.delete(timer);
-  }
-
-  advance(ms: number): void {
-    for (let i = 0; i < ms; i++) {
-      this.#nowMs += 1;
-      for (const timer of this.pending)
-        if (timer.atMs <= this.#nowMs && this.pending.delete(timer)) timer.run();
-    }
-  }
-}
+import type { Server, Waiter } from "../../../engine/service/ports.ts";
 
 export class RecordingServer implements Server {
   readonly requests: unknown[] = [];

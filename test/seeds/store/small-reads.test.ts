@@ -10,8 +10,9 @@ import { MAX_HELD_BYTES } from "../../../engine/storage/table/read-memory.ts";
 import { step } from "../../../engine/store/step.ts";
 import { Outbox } from "../../../runtime/http2/outbox.ts";
 import { suite } from "../../harness.ts";
-import { ManualTimers, RecordingServer } from "../../rig/service/fakes.ts";
+import { RecordingServer } from "../../rig/service/fakes.ts";
 import { numberedKeys, RunningCluster } from "../../rig/store/clients.ts";
+import { ManualTimers } from "../../../sim/parts/admission/timers.ts";
 
 const test = suite("store: small reads beside large ones");
 

@@ -20,7 +20,7 @@ import { batchResponseOf } from "../../../engine/protocol/services.ts";
 import type { StreamEvents } from "../../../engine/service/rpc.ts";
 import * as status from "../../../runtime/grpc/status.ts";
 import { suite } from "../../harness.ts";
-import { ManualTimers } from "../../rig/service/fakes.ts";
+import { ManualTimers } from "../../../sim/parts/admission/timers.ts";
 
 const test = suite("client/command-stream");
 
