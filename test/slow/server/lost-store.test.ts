@@ -70,6 +70,11 @@ test("a store is stopped or removed only while the others can bear it", async ()
     for (const input of ["", "\n", "no\n"])
       await ctl.says("config set max-replicas 1", /^4 .*1 of their 3 voters.*not confirmed/, input);
     await ctl.says("config set max-replicas 2", /^0 .*2 of their 3 voters.*\[y\/N\] max/, "y\n");
+    // While the region has three voters, the refusal also says that it would cease to survive.
+    await eventually(
+      "two replicas are left",
+      async () => (await stores()).filter(({ replicas }) => replicas > 0).length === 2,
+    );
     await ctl.says("config set max-replicas 1", /^4 .*1 of their 2 voters; pass --yes/);
     await ctl.says("config set max-replicas 1 --yes", /^0 warning: .*1 of their 2 voters\nmax/);
     assert.is(new TextDecoder().decode(await client.get("key")), "value");
