@@ -1,13 +1,13 @@
 /** The same work on Rutile and on TiKV, through client-go and TiDB. */
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { basename } from "node:path";
+import { basename, resolve } from "node:path";
 import type { Command } from "commander";
 import { refuse, whole } from "../cli/common/numbers.ts";
 import { againstOption, checkoutOf, type Declare, listOption } from "./options.ts";
 import { cliIn, CURRENT_CLI } from "./released.ts";
 import { Results } from "./tikv/report.ts";
-import { SITES } from "./tikv/sites.ts";
+import { LARGE_SITE, SITES } from "./tikv/sites.ts";
 import type { System } from "./tikv/systems.ts";
 import { type Plan, runSite } from "./tikv/turns.ts";
 
@@ -17,6 +17,9 @@ interface Options extends Plan {
   readonly tikv: boolean;
 }
 
+const ALL_SITES = Object.keys(SITES);
+
+const existing = (path: string): string => (existsSync(path) ? resolve(path) : refuse("a file"));
 const positive = (text: string): number => (Number(text) > 0 ? Number(text) : refuse("above 0"));
 
 function pattern(text: string): RegExp {
@@ -31,12 +34,18 @@ export const declare: Declare = (program) =>
   program
     .command("tikv")
     .description("raw calls, transactions, SQL and faults beside TiKV and the last release (Linux)")
-    .addOption(listOption("--sites", Object.keys(SITES)))
+    .addOption(
+      listOption("--sites", ALL_SITES).default(
+        ALL_SITES.filter((name) => name !== LARGE_SITE),
+        `all but ${LARGE_SITE}`,
+      ),
+    )
     .option("--steps <pattern>", "only the steps whose title matches, and the loads", pattern, /./)
     .option("--rounds <n>", "turns at each step, of which the median counts", whole(1), 3)
     .option("--seconds <n>", "length of a turn at a repeated step", whole(1), 3)
     .option("--warm-up <n>", "seconds before the first such turn", whole(1), 5)
     .option("--scale <factor>", "multiplies the number of rows", positive, 1)
+    .option("--values <file>", "its lines replace the records of the sites without SQL", existing)
     .addOption(againstOption())
     .option("--no-against", "measure no other build")
     .option("--no-tikv", "leave out TiKV, which TIKV_SERVER and PD_SERVER otherwise name")

@@ -49,6 +49,12 @@ export function secondsBetween(before: Reading, after: Reading, except?: number)
   return Math.max(0, seconds);
 }
 
+/** The bytes that the processes have caused to be written to a disk. */
+export const writtenBytes = (roots: readonly number[]): number =>
+  readTrees(roots, (pid) => readFileSync(`/proc/${pid}/io`, "latin1"))
+    .values()
+    .reduce((sum, text) => sum + Number(/^write_bytes: (\d+)/m.exec(text)![1]), 0);
+
 /** Resident memory without mapped files. PostgreSQL's shared memory counts once. */
 export function residentMib(roots: readonly number[]): number {
   const texts = [

@@ -4,8 +4,9 @@ import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import type { Outcome } from "./step.ts";
 
-/** As in `caller/rows.go`. */
+/** As in `caller/rows.go` and `caller/history.go`. */
 export const BATCH_ROWS = 250;
+export const CHECKED_ROWS = 1000;
 
 export class Caller implements AsyncDisposable {
   readonly #child: ChildProcessByStdio<Writable, Readable, null>;
@@ -24,9 +25,16 @@ export class Caller implements AsyncDisposable {
     return this.#outcome();
   }
 
-  /** Repeats the call until `work` has ended. */
-  async during(call: string, callers: number, work: () => Promise<unknown>): Promise<Outcome> {
-    this.#child.stdin.write(`${JSON.stringify({ call, callers })}\n`);
+  /**
+   * Repeats the call until `work` has ended, and keeps the directory `evict` out of the page cache.
+   */
+  async during(
+    call: string,
+    callers: number,
+    work: () => Promise<unknown>,
+    evict?: string,
+  ): Promise<Outcome> {
+    this.#child.stdin.write(`${JSON.stringify({ call, callers, evict })}\n`);
     await work().finally(() => this.#child.stdin.write("stop\n"));
     return this.#outcome();
   }

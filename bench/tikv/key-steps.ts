@@ -7,13 +7,14 @@ import { regionOf } from "../cluster/region.ts";
 import type { Cluster, Node } from "../cluster/rutile.ts";
 import { buildGo } from "../go.ts";
 import { BATCH_ROWS, Caller } from "./caller.ts";
-import type { Side, Step, Workload } from "./step.ts";
+import type { Outcome, Side, Step, Turn, Workload } from "./step.ts";
 
 export type KeyStep = Step<Caller>;
 
 export interface Rows {
   readonly api: "raw" | "txn";
-  readonly valueBytes: number;
+  /** As in `caller/records.go`. */
+  readonly records: "short-json" | "long-json" | "tidb-rows" | "noise";
   readonly order?: "ascending" | "random";
 }
 
@@ -28,27 +29,33 @@ let binary: Promise<string | undefined> | undefined;
 const callerBinary = (): Promise<string | undefined> => (binary ??= buildGo("bench/tikv/caller"));
 
 export const keyWorkload = (
-  { api, valueBytes, order = "ascending" }: Rows,
+  { api, records, order = "ascending" }: Rows,
   steps: readonly KeyStep[],
 ): Workload<Caller> => ({
   steps,
   lacks: async () => ((await callerBinary()) === undefined ? "Go" : undefined),
-  connect: async ({ endpoints }, rows) =>
-    new Caller((await callerBinary())!, [endpoints, api, String(rows), String(valueBytes), order]),
+  connect: async ({ endpoints }, { rows, values = records }) =>
+    new Caller((await callerBinary())!, [endpoints, api, String(rows), values, order]),
 });
 
-/** Each round loads its share of the rows. */
+/** Each round writes its share of the rows. */
+export async function inBatches(
+  call: "load" | "update",
+  { client }: Side<Caller>,
+  { round, rounds, rows }: Turn,
+): Promise<Outcome> {
+  const batchesBefore = (before: number): number =>
+    Math.ceil((rows * before) / rounds / BATCH_ROWS);
+  const batches = batchesBefore(round + 1) - batchesBefore(round);
+  if (batches === 0) return { count: 0 };
+  const outcome = await client.times(call, LOAD_CALLERS, batches);
+  return { ...outcome, count: outcome.count * BATCH_ROWS };
+}
+
 export const LOAD: KeyStep = {
   title: "load, a row",
   kind: "needed",
-  async run({ client }, { round, rounds, rows }) {
-    const batchesBefore = (before: number): number =>
-      Math.ceil((rows * before) / rounds / BATCH_ROWS);
-    const batches = batchesBefore(round + 1) - batchesBefore(round);
-    if (batches === 0) return { count: 0 };
-    const outcome = await client.times("load", LOAD_CALLERS, batches);
-    return { ...outcome, count: outcome.count * BATCH_ROWS };
-  },
+  run: (side, turn) => inBatches("load", side, turn),
 };
 
 /** Makes 1,000 regions, which PD scatters. It has no figure. */

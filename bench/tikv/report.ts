@@ -5,6 +5,11 @@ export interface Sample {
   /** For one call or row. It includes `pdUs`. */
   readonly cpuUs?: number;
   readonly pdUs?: number;
+  /** Also for one call or row: written to the disk, and sent between stores. */
+  readonly writtenBytes?: number;
+  readonly sentBytes?: number;
+  /** The space of the stores' directories for one row, after the step's last round. */
+  readonly diskBytes?: number;
   readonly perSecond?: number;
   readonly p99Ms?: number | undefined;
   readonly pauseMs?: number | undefined;
@@ -24,7 +29,7 @@ type Columns = readonly (readonly [heading: string, of: (line: Line) => number])
 
 /** The median of the rounds, but for failures the worst round. */
 function figureOf({ samples }: Line, system: string, figure: Figure): number {
-  const values = (samples.get(system) ?? []).map((sample) => sample[figure] ?? NaN);
+  const values = (samples.get(system) ?? []).flatMap((sample) => sample[figure] ?? []);
   return figure === "failedShare" ? Math.max(0, ...values) : median(values);
 }
 
@@ -32,7 +37,8 @@ function figureOf({ samples }: Line, system: string, figure: Figure): number {
 function ratioOf({ samples }: Line, system: string, peer: string, figure: Figure): number {
   const theirs = samples.get(peer) ?? [];
   const ours = samples.get(system) ?? [];
-  return median(ours.map((one, i) => (one[figure] ?? NaN) / (theirs[i]?.[figure] ?? NaN)));
+  const ratios = ours.map((one, i) => (one[figure] ?? NaN) / (theirs[i]?.[figure] ?? NaN));
+  return median(ratios.filter((ratio) => Number.isFinite(ratio)));
 }
 
 export class Results {
@@ -77,8 +83,13 @@ export class Results {
       ...figures("p99 ms", "p99Ms"),
       ...figures("per second", "perSecond"),
     ];
+    const bytes = (name: string, figure: Figure): string | undefined =>
+      this.#table(figure, [...ratios(name, figure), ...figures("bytes", figure)]);
     return [
       this.#table("cpuUs", costs),
+      bytes("bytes on disk", "diskBytes"),
+      bytes("bytes written", "writtenBytes"),
+      bytes("bytes between stores", "sentBytes"),
       this.#table("pauseMs", faults),
       this.#table("peakMib", [...ratios("memory", "peakMib"), ...figures("MiB", "peakMib")]),
       this.#table("failedShare", figures("share of calls that failed", "failedShare")),

@@ -1,7 +1,8 @@
 /** The clusters of `tikv`, each with its data and its steps. */
 import { availableParallelism } from "node:os";
+import { CHECK, fromDisk, KILLING, UPDATE } from "./bulk-steps.ts";
 import { calls, FAILOVER, FEED, IDLE, JOIN, type KeyStep } from "./key-steps.ts";
-import { keyWorkload, LOAD, RESTART, SPLIT } from "./key-steps.ts";
+import { keyWorkload, LOAD, RESTART, type Rows, SPLIT } from "./key-steps.ts";
 import { SQL } from "./sql-steps.ts";
 import type { Workload } from "./step.ts";
 
@@ -15,7 +16,7 @@ export interface Site {
   readonly workload: Workload;
 }
 
-const SMALL = { api: "txn", valueBytes: 128 } as const;
+const SMALL = { api: "txn", records: "short-json" } as const;
 const USUAL = { memoryMib: 2048, rows: 300_000 } as const;
 
 const MAIN_CALLS: readonly KeyStep[] = [
@@ -24,6 +25,30 @@ const MAIN_CALLS: readonly KeyStep[] = [
   ...calls("scan of 1,000", 16),
   ...calls("transfer", 64),
 ];
+
+const BULK_LOAD: KeyStep = { ...LOAD, isBulk: true };
+const BULK_READS = MAIN_CALLS.slice(0, 3);
+
+/** About 5 GB. A smaller TiKV has much of its data in levels that it does not compress. */
+const beyondMemory = (
+  rows: number,
+  data: Omit<Rows, "api">,
+  ...more: readonly KeyStep[]
+): Site => ({
+  stores: 1,
+  memoryMib: 512,
+  rows,
+  workload: keyWorkload({ api: "txn", ...data }, [
+    BULK_LOAD,
+    ...BULK_READS,
+    ...more,
+    UPDATE,
+    CHECK,
+  ]),
+});
+
+/** It takes hours, and runs only if `--sites` names it. */
+export const LARGE_SITE = "50-gb";
 
 export const SITES: Readonly<Record<string, Site>> = {
   raw: {
@@ -74,11 +99,25 @@ export const SITES: Readonly<Record<string, Site>> = {
       JOIN,
     ]),
   },
-  "beyond-memory": {
+  "short-json": beyondMemory(22_000_000, { records: "short-json" }),
+  "long-json": beyondMemory(
+    6_000_000,
+    { records: "long-json", order: "random" },
+    fromDisk("get", 64),
+    fromDisk("scan of 1,000", 16),
+  ),
+  "tidb-rows": beyondMemory(26_000_000, { records: "tidb-rows" }),
+  incompressible: beyondMemory(1_300_000, { records: "noise", order: "random" }),
+  [LARGE_SITE]: {
     stores: 1,
-    memoryMib: 256,
-    rows: 660_000,
-    workload: keyWorkload({ api: "txn", valueBytes: 4096, order: "random" }, [LOAD, ...MAIN_CALLS]),
+    memoryMib: 2048,
+    rows: 60_000_000,
+    workload: keyWorkload({ api: "txn", records: "long-json" }, [
+      BULK_LOAD,
+      ...BULK_READS,
+      KILLING,
+      CHECK,
+    ]),
   },
   sql: { ...USUAL, rows: 100_000, stores: 1, workload: SQL },
 };

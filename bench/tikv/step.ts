@@ -24,18 +24,29 @@ export interface Turn {
   readonly rounds: number;
   readonly rows: number;
   readonly seconds: number;
+  readonly scale: number;
 }
 
 export interface Step<Client> {
   readonly title: string;
   /**
    * A `repeated` step first warms up. A `needed` one makes the data, and runs even if it is not
-   * selected. A `fault` runs once, and its CPU time is not compared.
+   * selected. A `fault` runs `once` too, and its CPU time is not compared.
    */
-  readonly kind: "repeated" | "needed" | "each-round" | "fault";
+  readonly kind: "repeated" | "needed" | "each-round" | "once" | "fault";
+  /**
+   * A turn lasts until the disk is quiet, and the last one reports the space that the rows take.
+   */
+  readonly isBulk?: boolean;
   run(side: Side<Client>, turn: Turn): Promise<Outcome>;
   /** Runs after the last round. */
   end?(side: Side<Client>): Promise<unknown>;
+}
+
+export interface Data {
+  readonly rows: number;
+  /** A file whose lines replace the site's records. */
+  readonly values?: string | undefined;
 }
 
 /** Steps, and how to start the client that they use. */
@@ -43,5 +54,5 @@ export interface Workload<Client extends AsyncDisposable = AsyncDisposable> {
   readonly steps: readonly Step<Client>[];
   /** Returns what this machine lacks to run it, if anything. */
   lacks(): Promise<string | undefined>;
-  connect(cluster: Cluster, rows: number, directory: string): Promise<Client>;
+  connect(cluster: Cluster, data: Data, directory: string): Promise<Client>;
 }

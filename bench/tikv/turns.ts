@@ -1,9 +1,10 @@
 /** Starts a site on each system, and lets the systems take turns at its steps. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Node } from "../cluster/rutile.ts";
-import { readTimes, residentMib, secondsBetween } from "../cluster/usage.ts";
+import { readTimes, residentMib, secondsBetween, writtenBytes } from "../cluster/usage.ts";
 import { progress, rounded } from "../measure.ts";
 import { scratchDirectory } from "../scratch.ts";
+import { diskBytes, sentBetween, sentBytes } from "./bill.ts";
 import type { Results, Sample } from "./report.ts";
 import { SITES } from "./sites.ts";
 import type { Side, Step, Turn } from "./step.ts";
@@ -15,6 +16,7 @@ export interface Plan {
   readonly seconds: number;
   readonly warmUp: number;
   readonly scale: number;
+  readonly values?: string;
   readonly directory: string;
 }
 
@@ -24,6 +26,7 @@ type AnyStep = Step<AsyncDisposable>;
 const MEMORY_EVERY_MS = 250;
 const SETTLE_MS = 200;
 const SETTLE_WITHIN_MS = 10_000;
+const [QUIET_MS, QUIET_BYTES, QUIET_WITHIN_MS] = [15_000, 1 << 20, 1_800_000];
 /** Idle stores of either system take less of a core than this. */
 const BUSY_SHARE = 0.4;
 
@@ -46,7 +49,11 @@ export async function runSite(
     stack.defer(async () => {
       await Promise.all([...cluster.stores, ...cluster.pds].map((node) => node.kill()));
     });
-    return { system, cluster, client: stack.use(await site.workload.connect(cluster, rows, path)) };
+    return {
+      system,
+      cluster,
+      client: stack.use(await site.workload.connect(cluster, { rows, values: plan.values }, path)),
+    };
   };
   progress(`${name}: ${rows} rows`);
   const sides = await Promise.all(systems.map(start));
@@ -58,14 +65,14 @@ export async function runSite(
   stack.use(setInterval(sampleMemory, MEMORY_EVERY_MS));
   for (const step of site.workload.steps) {
     if (step.kind !== "needed" && !plan.steps.test(step.title)) continue;
-    const rounds = step.kind === "fault" ? 1 : plan.rounds;
+    const rounds = step.kind === "fault" || step.kind === "once" ? 1 : plan.rounds;
     for (let round = 0; round < rounds; round++) {
       const figures: string[] = [];
       // A turn may pay for the disk writes of the one before, so the order alternates. Regions may
       // still move after a fault, so the peer has its turn first.
       const isReversed = step.kind === "fault" || round % 2 === 1;
       for (const side of isReversed ? sides.toReversed() : sides) {
-        const turn: Turn = { round, rounds, rows, seconds: plan.seconds };
+        const turn: Turn = { round, rounds, rows, seconds: plan.seconds, scale: plan.scale };
         if (step.kind === "repeated" && round === 0)
           await step.run(side, { ...turn, seconds: plan.warmUp });
         const sample = await measure(step, side, turn);
@@ -85,6 +92,7 @@ export async function runSite(
 async function measure(step: AnyStep, side: AnySide, turn: Turn): Promise<Sample | undefined> {
   const [stores, pds] = [pidsOf(side.cluster.stores), pidsOf(side.cluster.pds)];
   const [storesBefore, pdsBefore] = [readTimes(stores), readTimes(pds)];
+  const [writtenBefore, sentBefore] = [writtenBytes(stores), sentBytes(stores)];
   const startMs = performance.now();
   const { count, failed = 0, p99Ms, pauseMs } = await step.run(side, turn);
   const perSecond = (count * 1000) / (performance.now() - startMs);
@@ -93,6 +101,7 @@ async function measure(step: AnyStep, side: AnySide, turn: Turn): Promise<Sample
   if (count === 0) return undefined;
   const calls = { perSecond, p99Ms, failedShare: failed / (count + failed) };
   if (step.kind === "fault") return { ...calls, pauseMs };
+  if (step.isBulk === true) await untilQuiet(stores);
   let [storesAfter, pdsAfter] = [readTimes(stores), readTimes(pds)];
   for (let waitedMs = 0; waitedMs < SETTLE_WITHIN_MS; waitedMs += SETTLE_MS) {
     await sleep(SETTLE_MS);
@@ -102,9 +111,29 @@ async function measure(step: AnyStep, side: AnySide, turn: Turn): Promise<Sample
   }
   const pdUs = (secondsBetween(pdsBefore, pdsAfter) * 1e6) / count;
   const cpuUs = (secondsBetween(storesBefore, storesAfter) * 1e6) / count + pdUs;
-  return { ...calls, cpuUs, pdUs };
+  const isLast = step.isBulk === true && turn.round + 1 === turn.rounds;
+  return {
+    ...calls,
+    cpuUs,
+    pdUs,
+    writtenBytes: (writtenBytes(stores) - writtenBefore) / count,
+    sentBytes: sentBetween(sentBefore, sentBytes(stores)) / count,
+    ...(isLast && { diskBytes: diskBytes(side.cluster.stores) / turn.rows }),
+  };
 }
 
-const describe = ({ cpuUs, pauseMs, p99Ms }: Sample): string =>
+/** Rate limits and periodic checks make background work pause, so only a long silence ends it. */
+async function untilQuiet(stores: readonly number[]): Promise<void> {
+  for (let last = 0, waitedMs = 0; waitedMs < QUIET_WITHIN_MS; waitedMs += QUIET_MS) {
+    const written = writtenBytes(stores);
+    if (written - last < QUIET_BYTES) return;
+    if (waitedMs > 0) progress(`  waiting for the disk, ${waitedMs / 1000} s`);
+    last = written;
+    await sleep(QUIET_MS);
+  }
+}
+
+const describe = ({ cpuUs, pauseMs, p99Ms, diskBytes: bytes }: Sample): string =>
   (cpuUs === undefined ? `paused ${rounded(pauseMs!)} ms` : `${rounded(cpuUs)} µs`) +
-  (p99Ms === undefined ? "" : `, p99 ${rounded(p99Ms)} ms`);
+  (p99Ms === undefined ? "" : `, p99 ${rounded(p99Ms)} ms`) +
+  (bytes === undefined ? "" : `, ${Math.round(bytes)} bytes on disk`);

@@ -1,6 +1,6 @@
 // caller drives a cluster through TiKV's Go client, with its default settings.
 //
-//	caller PD raw|txn ROWS VALUE_BYTES ascending|random
+//	caller PD raw|txn ROWS KIND|FILE ascending|random
 //
 // It reads orders from its standard input, one line of JSON each, and answers each with an outcome.
 // An order without a number of calls runs until the next line arrives.
@@ -26,6 +26,7 @@ type order struct {
 	Call    string
 	Callers int
 	Calls   int64
+	Evict   string // a directory to keep out of the page cache meanwhile
 }
 
 type outcome struct {
@@ -43,7 +44,7 @@ var ctx = context.Background()
 func main() {
 	log.SetLevel(zapcore.FatalLevel)
 	pd := []string{os.Args[1]}
-	data := newRows(must(strconv.Atoi(os.Args[3])), must(strconv.Atoi(os.Args[4])), os.Args[5] == "random")
+	data := &rows{count: must(strconv.Atoi(os.Args[3])), records: records(os.Args[4]), isRandom: os.Args[5] == "random"}
 	calls := map[string]func([]string, *rows) map[string]call{"raw": rawCalls, "txn": txnCalls}[os.Args[2]](pd, data)
 	lines := bufio.NewScanner(os.Stdin)
 	for lines.Scan() {
@@ -57,6 +58,9 @@ func main() {
 				lines.Scan()
 				left.Store(0)
 			}()
+		}
+		if next.Evict != "" {
+			go evict(next.Evict, func() bool { return left.Load() > 0 })
 		}
 		result := measure(next.Callers, func() bool { return left.Add(-1) >= 0 }, calls[next.Call])
 		check(json.NewEncoder(os.Stdout).Encode(result))

@@ -15,7 +15,7 @@ func rawCalls(pd []string, data *rows) map[string]call {
 		},
 		"get": func() error {
 			value, err := client.Get(ctx, data.anyKey())
-			return expect(len(value), data.valueBytes, err)
+			return expectValue(value, err)
 		},
 		"put": func() error { return client.Put(ctx, data.anyKey(), data.value()) },
 		"scan of 100": func() error {

@@ -12,17 +12,12 @@ const batchRows = 250
 // stride is a prime, so its multiples visit each row once, in an order that looks random.
 const stride = 2_654_435_761
 
-// rows makes the keys and values. The values are random letters.
+// rows makes the keys and values.
 type rows struct {
-	count, valueBytes int
-	isRandom          bool
-	letters           []byte
-	loaded, inserted  atomic.Int64
-}
-
-func newRows(count, valueBytes int, isRandom bool) *rows {
-	letters := times(16<<20+valueBytes, func(int) byte { return 'a' + byte(rand.IntN(26)) })
-	return &rows{count: count, valueBytes: valueBytes, isRandom: isRandom, letters: letters}
+	count            int
+	isRandom         bool
+	records          [][]byte
+	loaded, inserted atomic.Int64
 }
 
 func key(row int) []byte { return fmt.Appendf(nil, "user%012d", row) }
@@ -42,20 +37,26 @@ func (r *rows) anyRange(count int) (start, end []byte) {
 
 func (r *rows) newKey() []byte { return key(r.count + int(r.inserted.Add(1))) }
 
-func (r *rows) value() []byte {
-	at := rand.IntN(len(r.letters) - r.valueBytes)
-	return r.letters[at : at+r.valueBytes : at+r.valueBytes]
+func (r *rows) value() []byte { return r.records[rand.IntN(len(r.records))] }
+
+// valueOf is the value of a row after so many updates of `history`. Neighbours have consecutive records.
+func (r *rows) valueOf(row, version int) []byte {
+	return r.records[(row+version*stride)%len(r.records)]
 }
+
+// expectValue passes an error on, and otherwise ends the program if the value is empty.
+func expectValue(value []byte, err error) error { return expect(min(len(value), 1), 1, err) }
 
 func (r *rows) nextBatch() (keys, values [][]byte) {
 	first := int(r.loaded.Add(batchRows)) - batchRows
-	keys = times(batchRows, func(i int) []byte {
+	for row := first; row < first+batchRows; row++ {
+		at := row
 		if r.isRandom {
-			return key((first + i) * stride % r.count)
+			at = row * stride % r.count
 		}
-		return key(first + i)
-	})
-	return keys, times(batchRows, func(int) []byte { return r.value() })
+		keys, values = append(keys, key(at)), append(values, r.valueOf(at, 0))
+	}
+	return keys, values
 }
 
 func times[T any](count int, one func(int) T) []T {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -30,7 +31,7 @@ func txnCalls(pd []string, data *rows) map[string]call {
 	}
 	get := func(txn *txnkv.KVTxn, key []byte) error {
 		entry, err := txn.Get(ctx, key)
-		return expect(len(entry.Value), data.valueBytes, err)
+		return expectValue(entry.Value, err)
 	}
 	update := func(txn *txnkv.KVTxn, keys [][]byte) error {
 		for _, key := range keys {
@@ -49,7 +50,7 @@ func txnCalls(pd []string, data *rows) map[string]call {
 		return nil
 	})
 	changes := feed{client: client}
-	return map[string]call{
+	calls := map[string]call{
 		"split": func() error {
 			borders := times(regionCount-1, func(i int) []byte { return key((i + 1) * data.count / regionCount) })
 			for some := range slices.Chunk(borders, 100) {
@@ -97,5 +98,11 @@ func txnCalls(pd []string, data *rows) map[string]call {
 			return changes.await(key, transaction(func(txn *txnkv.KVTxn) error { return txn.Set(key, data.value()) }))
 		},
 		"end of the feed": changes.end,
+		"GC": func() error {
+			must(client.GC(ctx, must(client.CurrentTimestamp(oracle.GlobalTxnScope))))
+			return nil
+		},
 	}
+	maps.Copy(calls, historyCalls(client, data))
+	return calls
 }
