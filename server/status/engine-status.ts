@@ -98,6 +98,19 @@ export function engineFamilies({
       "Size of the SST files in each column family and LSM level, in bytes",
       () => perLevel(state(), ({ bytes }) => bytes),
     ),
+    gauge(
+      "level_data_bytes",
+      "Size that tikv_engine_level_bytes would have without compression",
+      () => perLevel(state(), ({ dataBytes }) => dataBytes),
+    ),
+    gauge(
+      "compression_ratio",
+      "Size without compression divided by the size of the SST files, for each level that has any",
+      () =>
+        perLevel(state(), ({ bytes, dataBytes }) => dataBytes / bytes).filter(
+          ({ value }) => value > 0,
+        ),
+    ),
     gauge("memory_bytes", "Bytes that count towards the store's memory limit, by component", () =>
       Object.entries({ ...memoryOf(state(), tables), ...network?.() }).map(([type, value]) => ({
         labels: { ...KV, type },

@@ -31,7 +31,7 @@ import { INVENTORY_PATH, serveInventory } from "./inventory.ts";
 import { ioFamilies } from "./io-status.ts";
 import { Readiness } from "../../engine/service/readiness.ts";
 import { TIMERS } from "../../runtime/timers.ts";
-import { capacityOf, diskUsage } from "../../engine/store/disk/usage.ts";
+import { capacityOf, diskUsage, usedSizeOf } from "../../engine/store/disk/usage.ts";
 import { regionsToRepair } from "../../engine/store/query.ts";
 import { remainingTables } from "../../engine/store/verification/pass.ts";
 
@@ -176,12 +176,13 @@ function storeMetrics({ driver, grpc, transport, calls, tables, timer }: Observe
   });
   metrics.add({
     name: "tikv_store_size_bytes",
-    help: "Disk capacity, available and reserved space in bytes; writes are refused while available is below reserved",
+    help: "Disk capacity, and used, available and reserved space in bytes; writes are refused while available is below reserved",
     type: "gauge",
     read() {
       const { throttle, storesOnDisk = 1 } = driver.state.config;
       return [
         { labels: { type: "capacity" }, value: capacityOf(driver.state.config, tables.disk) },
+        { labels: { type: "used" }, value: usedSizeOf(driver.state.storage) },
         { labels: { type: "available" }, value: driver.state.disk.freeBytes / storesOnDisk },
         { labels: { type: "reserved" }, value: throttle.reserveBytes / storesOnDisk },
       ];

@@ -65,6 +65,7 @@ export async function stores(flags: SessionFlags): Promise<void> {
           : `${unmeasured > 0 ? ">" : ""}${sizeText(sizeBytes)}`,
       FREE: (store) => (store.capacityBytes === 0 ? "-" : sizeText(store.availableBytes)),
       LABELS: ({ labels }) => labels.map(({ key, value }) => `${key}=${value}`).join(",") || "-",
+      USED: ({ usedBytes = 0 }) => (usedBytes === 0 ? "-" : sizeText(usedBytes)),
     }),
   );
   if (rows.length === 0) note(flags, "no stores");

@@ -22,7 +22,7 @@ export function capacityOf(config: StoreConfig, disk: Disk): StoredBytes {
 }
 
 /** The log, the manifest and its tables. Tables that are being written or deleted are left out. */
-function usedSizeOf({ log, tree }: StorageState): StoredBytes {
+export function usedSizeOf({ log, tree }: StorageState): StoredBytes {
   let bytes = tree.manifest?.size ?? 0;
   for (const segment of log.segments) bytes += segment.size;
   for (const level of Object.values(tree.version.sums).flat()) bytes += level.bytes;

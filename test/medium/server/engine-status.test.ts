@@ -7,7 +7,7 @@ import { Key } from "../../../engine/base/bytes.ts";
 import { versionOf } from "../../../engine/storage/lsm/version.ts";
 import type { StoreState } from "../../../engine/store/index.ts";
 import { open } from "../../../engine/store/index.ts";
-import type { TableMeta } from "../../../engine/storage/table/types.ts";
+import type { TableMeta, TableSummary } from "../../../engine/storage/table/types.ts";
 import { TableCache } from "../../../engine/storage/table/cache.ts";
 import { openDisk } from "../../../runtime/files/disk.ts";
 import { engineFamilies, engineStatus } from "../../../server/status/engine-status.ts";
@@ -89,7 +89,8 @@ test("levels, debt and jobs are metrics under TiKV's names", () =>
   withStore(
     (state) => {
       const { tree } = state.storage;
-      const write = [[table(3, 10), table(2, 20)], [table(1, 300)]];
+      const summary = { dataSize: 1200 } as TableSummary;
+      const write = [[table(3, 10), table(2, 20)], [{ ...table(1, 300), summary }]];
       const version = versionOf({ ...tree.version.levels, write });
       const debt = { levelZero: 2, bytes: 77, ahead: 77 };
       const storage = { ...state.storage, tree: { ...tree, version, debt, stalled: true } };
@@ -106,6 +107,8 @@ test("levels, debt and jobs are metrics under TiKV's names", () =>
         'tikv_engine_num_files_at_level{db="kv",cf="write",level="0"} 2',
         'tikv_engine_num_files_at_level{db="kv",cf="write",level="6"} 0',
         'tikv_engine_level_bytes{db="kv",cf="write",level="1"} 300',
+        'tikv_engine_level_data_bytes{db="kv",cf="write",level="1"} 1200',
+        'tikv_engine_compression_ratio{db="kv",cf="write",level="1"} 4',
         'tikv_engine_size_bytes{db="kv",type="write"} 330',
         'tikv_engine_pending_compaction_bytes{db="kv"} 77',
         'tikv_engine_write_stall{db="kv"} 1',
