@@ -3,6 +3,7 @@
  * briefly would never complete one.
  */
 import { pressure } from "../engine/storage/lsm/pressure.ts";
+import type { RunningCompaction } from "../engine/storage/lsm/state.ts";
 import type { MemberHost } from "../server/node/member-host.ts";
 import type { StoreHost } from "../server/node/store-host.ts";
 
@@ -25,10 +26,16 @@ export async function finishJobs(store: StoreHost, hasFailed: () => boolean): Pr
     driver.replaceState({ ...state, disk });
     driver.push({ type: "tick" });
   }
+  // Tables of an older release are rewritten one after another, which can wait for the next open.
+  const isWorthWaitingFor = ({ ticket, merge }: RunningCompaction): boolean =>
+    ticket < state.storage.nextTicket ||
+    merge.fromLevel < merge.toLevel ||
+    merge.purge !== undefined;
   const isBusy = (): boolean =>
     mustFlush() ||
     pressure(driver.state.storage).frozenBytes > 0 ||
-    jobs.counts.compaction.running > 0 ||
+    (jobs.counts.compaction.running > 0 &&
+      driver.state.storage.tree.compactions.some(isWorthWaitingFor)) ||
     isLogging(store);
   while (!hasFailed() && isBusy() && performance.now() < deadline)
     await new Promise((resolve) => setTimeout(resolve, 2));

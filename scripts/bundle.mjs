@@ -21,6 +21,7 @@ const INCLUDED = {
   "@msgpack/msgpack": "dist.esm/index.mjs",
   immer: "dist/immer.mjs",
   "xxhash-wasm": "esm/xxhash-wasm.js",
+  "zstd-sync": "index.js",
 };
 const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 

@@ -27,6 +27,7 @@ const livePage = (): string =>
       },
     ],
     policy: ["worker-src blob:"],
+    runsEngine: true,
   });
 
 export const writeWeb: Host["writeWeb"] = (path) => {

@@ -70,6 +70,8 @@ const FEATURES = {
   leader_priorities: 14,
   /** Every leader of PD obeys a stored `strictly-match-label`. */
   strict_labels: 14,
+  /** Tables have blocks of zstd, and their descriptions say so. */
+  zstd_tables: 14,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

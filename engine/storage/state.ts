@@ -104,6 +104,11 @@ export const withTree = (state: StorageState, tree: TreeState, ticket?: Ticket):
   tree: shaped(tree),
 });
 
-/** Raises the feature level. It is durable before the next batch of the log is. */
-export const withLevel = (state: StorageState, level: FeatureLevel): StorageState =>
-  level > state.log.level ? withLog(state, { ...state.log, level }) : state;
+/**
+ * Raises the feature level. It is durable before the next batch of the log is. Tables may then be
+ * due for a newer format.
+ */
+export function withLevel(state: StorageState, level: FeatureLevel): StorageState {
+  if (level <= state.log.level) return state;
+  return withTree(withLog(state, { ...state.log, level }), { ...state.tree, settled: false });
+}

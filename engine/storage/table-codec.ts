@@ -4,9 +4,11 @@
  * ```
  * table  [number, family, size, entries, tombstones, [[start, end], …], smallest, largest,
  *         largest is exclusive, crc32, summary?,      family: 0 default, 1 lock, 2 write
- *         written as?]                                crc32: 0 if it was not computed
+ *         written as?, has tried zstd?]               crc32: 0 if it was not computed
  * summary  [oldest ts, newest ts, garbage ts, expiry, data size, is compressible, has raw keys]
  * ```
+ *
+ * An optional field is nil if a later one follows. The last is true, or absent.
  */
 import { keyToBytes } from "../base/bytes.ts";
 import type { KeyRange } from "../base/range.ts";
@@ -25,7 +27,11 @@ import type { ColumnFamily } from "./types.ts";
 import { UncompressedBytes } from "../base/sizes.ts";
 
 export function tableToTuple(meta: TableMeta): readonly unknown[] {
-  const summary = meta.summary === undefined ? null : summaryToTuple(meta.summary);
+  const optional = [
+    meta.summary && summaryToTuple(meta.summary),
+    meta.writtenAs,
+    meta.hasTriedZstd,
+  ];
   return [
     meta.number,
     familyNumber(meta.cf),
@@ -37,7 +43,9 @@ export function tableToTuple(meta: TableMeta): readonly unknown[] {
     keyToBytes(meta.largest),
     meta.largestExclusive,
     meta.crc32,
-    ...(meta.writtenAs !== undefined ? [summary, meta.writtenAs] : summary ? [summary] : []),
+    ...optional
+      .slice(0, optional.findLastIndex((field) => field !== undefined) + 1)
+      .map((field) => field ?? null),
   ];
 }
 
@@ -53,9 +61,9 @@ const summaryToTuple = (summary: TableSummary): readonly unknown[] => [
 
 /** For use within `decodeWith`. The result has no views of the decoded bytes. */
 export function readTable(value: unknown): TableMeta {
-  const length = Array.isArray(value) ? Math.min(Math.max(value.length, 10), 12) : 10;
+  const length = Array.isArray(value) ? Math.min(Math.max(value.length, 10), 13) : 10;
   const tuple = expectTuple(value, length, "table");
-  const hasSummary = length === 11 || (length === 12 && tuple[10] !== null);
+  const has = (field: number): boolean => field + 1 === length || (tuple[field] ?? null) !== null;
   return {
     number: expectCount(tuple[0], "table number"),
     cf: readFamily(tuple[1]),
@@ -67,8 +75,9 @@ export function readTable(value: unknown): TableMeta {
     largest: expectKey(tuple[7], "largest key"),
     largestExclusive: expectBoolean(tuple[8], "largest is exclusive"),
     crc32: expectCount(tuple[9], "table checksum"),
-    ...(hasSummary && { summary: readSummary(tuple[10]) }),
-    ...(length === 12 && { writtenAs: expectCount(tuple[11], "first table number") }),
+    ...(has(10) && { summary: readSummary(tuple[10]) }),
+    ...(has(11) && { writtenAs: expectCount(tuple[11], "first table number") }),
+    ...(has(12) && expectBoolean(tuple[12], "has tried zstd") && { hasTriedZstd: true }),
   };
 }
 

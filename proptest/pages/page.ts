@@ -15,6 +15,8 @@ export interface PageContents {
   readonly held: readonly { readonly id: string; readonly text: string }[];
   /** Directives beside those that every page has. */
   readonly policy: readonly string[];
+  /** Whether the script or its workers run the engine, whose zstd is WebAssembly. */
+  readonly runsEngine?: boolean;
 }
 
 /** Reads a bundle that `scripts/web` has built. */
@@ -26,7 +28,7 @@ export function pageOf(contents: PageContents): string {
   const code = enclosed(script);
   const rules = [
     "default-src 'none'",
-    `script-src '${hashOf(code)}'`,
+    `script-src '${hashOf(code)}'${contents.runsEngine === true ? " 'wasm-unsafe-eval'" : ""}`,
     `style-src '${hashOf(style)}'`,
     "base-uri 'none'",
     "form-action 'none'",

@@ -87,6 +87,8 @@ export function openDisk(
   maxOpen: number = MAX_OPEN,
   probes?: Probes,
 ): OpenDisk {
+  if (!("WebAssembly" in globalThis))
+    return { ok: false, detail: "tables need WebAssembly for zstd: run Node without --jitless" };
   let lock: Lock | undefined;
   try {
     makeDirectory(directory);

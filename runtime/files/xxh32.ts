@@ -8,17 +8,11 @@ const LEAST_BYTES = 1024;
 const MOST_BYTES = 256 << 10;
 
 let library: XXHashAPI | undefined;
-let loading: Promise<boolean> | undefined;
+let loading: Promise<XXHashAPI> | undefined;
 
-/** Instantiates the module once for each thread. False without WebAssembly, as with `--jitless`. */
-export const loadXxh32 = (): Promise<boolean> =>
-  (loading ??= instantiate().then(
-    (loaded) => {
-      library = loaded;
-      return true;
-    },
-    () => false,
-  ));
+/** Instantiates the module once for each thread. */
+export const loadXxh32 = (): Promise<XXHashAPI> =>
+  (loading ??= instantiate().then((loaded) => (library = loaded)));
 
 /** The first block starts the loading. Until that ends, the engine's code gives the same result. */
 export const nodeXxh32: Xxh32 = (bytes, start, end, seed) => {

@@ -4,6 +4,7 @@ import type { StoreConfig } from "../../engine/store/index.ts";
 import { formatAddress } from "../../runtime/network/address.ts";
 import { brSettings } from "./br.ts";
 import type { Kind } from "./kinds.ts";
+import { nameOfCodec } from "./lsm.ts";
 import { DEFAULT_TICK_MS } from "./store.ts";
 import { TIKV_SCHEMA, TIKV_SETTINGS } from "./tikv-schema.ts";
 import type { TikvFile } from "./tikv-schema.ts";
@@ -77,10 +78,8 @@ function convertedValues(settings: TikvSettings, config: StoreConfig): KeyValues
     "split.detect-times": load.detectMs / 1000,
     "raftstore.raft-heartbeat-ticks": region.raft.heartbeatMs / tickMs,
     "raftstore.raft-election-timeout-ticks": region.raft.electionMs / tickMs,
-    "rocksdb.defaultcf.bottommost-level-compression": lsm.compressesLast ? "lz4" : "disable",
-    "rocksdb.defaultcf.compression-per-level": Array.from({ length: 7 }, (_, level) =>
-      level < lsm.compressFrom ? "no" : "lz4",
-    ),
+    "rocksdb.defaultcf.bottommost-level-compression": nameOfCodec(lsm.codecs.at(-1)!),
+    "rocksdb.defaultcf.compression-per-level": lsm.codecs.map(nameOfCodec),
     "backup.sst-max-size": brSettings(settings.file).fileBytes,
   };
 }

@@ -3,47 +3,56 @@
  * what TiKV sets for `defaultcf` counts for all of them.
  */
 import type { LsmConfig } from "../../engine/storage/lsm/config.ts";
+import { LEVELS } from "../../engine/storage/lsm/version.ts";
+import type { Codec } from "../../engine/storage/table/types.ts";
 import type { TikvFile } from "./tikv-schema.ts";
 
-const LEVELS = 7;
-/** RocksDB's codecs. Each of them selects LZ4, the only one here. */
-const CODECS = ["lz4", "lz4hc", "snappy", "zlib", "bzip2", "zstd"];
+/** RocksDB's codecs, each with the nearest of ours. */
+const CODECS: ReadonlyMap<string, Codec> = new Map([
+  ["no", "none"],
+  ["lz4", "lz4"],
+  ["lz4hc", "lz4"],
+  ["snappy", "lz4"],
+  ["zstd", "zstd"],
+  ["zstd-not-final", "zstd"],
+  ["zlib", "zstd"],
+  ["bz2", "zstd"],
+  ["bzip2", "zstd"],
+]);
 
-const NO_CODECS = ["disable", "no"];
+const PER_LEVEL = "rocksdb.defaultcf.compression-per-level";
 const BOTTOMMOST = "rocksdb.defaultcf.bottommost-level-compression";
+
+export const nameOfCodec = (codec: Codec): string => (codec === "none" ? "no" : codec);
 
 /** An error message, or undefined. `problem` is that of the bounds. */
 export function lsmProblem(file: TikvFile, problem: string | undefined): string | undefined {
-  if (![...CODECS, ...NO_CODECS].includes(file[BOTTOMMOST] ?? "lz4"))
-    return `${BOTTOMMOST} must be "lz4" or "disable"`;
-  const codecs = file["rocksdb.defaultcf.compression-per-level"];
-  if (problem !== undefined || codecs === undefined) return problem;
-  const first = codecs.findIndex((codec) => codec !== "no");
-  const isKnown = codecs.every((codec, level) =>
-    first < 0 || level < first ? codec === "no" : CODECS.includes(codec),
-  );
-  if (codecs.length === LEVELS && isKnown) return undefined;
-  return `rocksdb.defaultcf.compression-per-level must list ${LEVELS} values, each "no" or "lz4", with no "no" after an "lz4"`;
+  const { [BOTTOMMOST]: last = "disable", [PER_LEVEL]: names } = file;
+  if (last !== "disable" && !CODECS.has(last))
+    return `${BOTTOMMOST} must be "zstd", "lz4", "no" or "disable"`;
+  if (problem !== undefined || names === undefined) return problem;
+  if (names.length === LEVELS && names.every((name) => CODECS.has(name))) return undefined;
+  return `${PER_LEVEL} must list ${LEVELS} values, each "no", "lz4" or "zstd"`;
 }
 
 /** Level 1 holds by default about what level 0 does when it is merged into it. */
 export function lsmSettings(file: TikvFile, lsm: LsmConfig, memtableBytes: number): LsmConfig {
-  const codecs = file["rocksdb.defaultcf.compression-per-level"];
   const levelBytes =
     file["rocksdb.defaultcf.max-bytes-for-level-base"] ?? lsm.levelZeroTables * memtableBytes;
-  const compressFrom = codecs === undefined ? lsm.compressFrom : fromLevel(codecs);
   return {
     ...lsm,
-    // Level 0 is what flushes write.
-    table: { ...lsm.table, compression: compressFrom === 0 ? "lz4" : "none" },
     levelBytes,
     debtBytes: levelBytes,
-    compressFrom,
-    compressesLast: !NO_CODECS.includes(file[BOTTOMMOST] ?? codecs?.at(-1) ?? "lz4"),
+    codecs: codecsOf(file, lsm.codecs),
   };
 }
 
-function fromLevel(codecs: readonly string[]): number {
-  const first = codecs.findIndex((codec) => codec !== "no");
-  return first < 0 ? LEVELS : first;
+function codecsOf(file: TikvFile, defaults: readonly Codec[]): readonly Codec[] {
+  const { [BOTTOMMOST]: lastName, [PER_LEVEL]: names } = file;
+  if (names === undefined && lastName === undefined) return defaults;
+  const last = lastName === undefined ? undefined : CODECS.get(lastName);
+  if (names === undefined)
+    return defaults.map((codec) => (codec === "none" ? codec : (last ?? "none")));
+  const codecs = names.map((name) => CODECS.get(name)!);
+  return last === undefined ? codecs : codecs.with(-1, last);
 }

@@ -8,6 +8,7 @@ import { DEFAULT_CONFIG, type PlacementConfig } from "../../engine/placement/con
 import type { Settings } from "../../engine/placement/policy/settings.ts";
 import type { Member } from "../../engine/placement/types.ts";
 import type { SharedConfig } from "../../engine/raft/config.ts";
+import type { Codec } from "../../engine/storage/table/types.ts";
 import type { StorageConfig } from "../../engine/storage/types.ts";
 import {
   DEFAULT_ADMISSION,
@@ -17,7 +18,7 @@ import {
 } from "../../engine/store/defaults.ts";
 import type { StoreConfig } from "../../engine/store/types.ts";
 import { withOverrides } from "./small-limits.ts";
-import type { Knobs } from "../kernel/knobs.ts";
+import { type Knobs, SETTINGS } from "../kernel/knobs.ts";
 
 /** Where everything is frozen eagerly: what an entry or two take. */
 const EAGER_BYTES = 300;
@@ -215,6 +216,13 @@ const tightLimits = ({ storeLimit }: Knobs): Partial<Settings> => ({
   "replica-schedule-limit": 8,
 });
 
+/** With zstd, the usual values of the settings select production's codecs. */
+function codecsOf(usual: readonly Codec[], { compression, compressFrom, zstd }: Knobs): Codec[] {
+  const isUsual = zstd && compressFrom === SETTINGS.compressFrom[0];
+  const from = isUsual ? usual.indexOf("zstd") : compressFrom;
+  return usual.map((_, level) => (level < from ? compression : zstd ? "zstd" : "lz4"));
+}
+
 const storageConfig = (defaults: StorageConfig, knobs: Knobs): StorageConfig => ({
   ...defaults,
   segmentBytes: knobs.segmentBytes,
@@ -225,8 +233,8 @@ const storageConfig = (defaults: StorageConfig, knobs: Knobs): StorageConfig => 
     table: {
       ...defaults.lsm.table,
       blockBytes: knobs.blockBytes,
+      zstdBlockBytes: 4 * knobs.blockBytes,
       restartInterval: knobs.restartInterval,
-      compression: knobs.compression,
       filterBits: knobs.filterBits,
       partitionBlocks: knobs.partitionBlocks,
     },
@@ -237,8 +245,7 @@ const storageConfig = (defaults: StorageConfig, knobs: Knobs): StorageConfig => 
     compactions: knobs.compactions,
     bytesPerSecond: knobs.compactionBytesPerSecond,
     debtBytes: knobs.debtBytes,
-    compressFrom: knobs.compressFrom === 6 ? 7 : knobs.compressFrom,
-    compressesLast: knobs.compressFrom < 7,
+    codecs: codecsOf(defaults.lsm.codecs, knobs),
     manifestBytes: knobs.manifestBytes,
   },
 });

@@ -135,6 +135,8 @@ export interface Knobs extends ListedKnobs, FieldOverrides {
   /** The settings `server.enable-overload-control` and `server.assumed-deadline`. */
   readonly overloadControl?: boolean;
   readonly assumedDeadlineMs?: number;
+  /** Whether the levels from `compressFrom` on have zstd, and not LZ4. */
+  readonly zstd: boolean;
   readonly ttlEnabled: boolean;
   readonly schedulers: boolean;
   /** Whether restarts change the method of an encrypted disk. */

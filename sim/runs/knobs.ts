@@ -182,6 +182,12 @@ export function drawKnobs(decisions: Decisions, scenario: Scenario, byReference:
     ...(given.productionTimers !== true && drawVerification(decisions, scenario)),
     ...drawAdmission(decisions, scenario),
     ...drawUnsent(decisions, scenario),
+    zstd: settle<boolean>(
+      decisions,
+      "zstd",
+      chance(seededDraws(decisions, "knob/zstd"), 900_000),
+      false,
+    ),
     founders: pick(seededDraws(decisions, "knob/founders"), scenario.cluster.founders ?? [0]),
     productionTimers: given.productionTimers === true,
     leaseMs: Math.floor(listed.electionMs * 0.8),

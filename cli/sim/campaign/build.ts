@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
+import { findPackageJSON } from "node:module";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Origin } from "../../../sim/frontends/commands.ts";
@@ -39,11 +40,8 @@ export function buildName(root: string = BUILT): string {
 }
 
 function versionOf(name: string): string {
-  const file = fileURLToPath(import.meta.resolve(name));
-  const folder = join("node_modules", name);
-  const root = file.slice(0, file.lastIndexOf(folder) + folder.length);
-  return (JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string })
-    .version;
+  const file = findPackageJSON(name, import.meta.url)!;
+  return (JSON.parse(readFileSync(file, "utf8")) as { version: string }).version;
 }
 
 /** The build id, cached so that a rebuild does not change it while this process runs. */

@@ -21,6 +21,7 @@
 import { assert } from "../../base/assert.ts";
 import { idKey } from "../../base/big-endian.ts";
 import { inRange } from "../../base/bytes.ts";
+import { allows } from "../../base/features.ts";
 import { EVERYWHERE, type KeyRange } from "../../base/range.ts";
 import * as tree from "../../base/tree.ts";
 import type { DiskOperation } from "../disk.ts";
@@ -28,7 +29,7 @@ import { durableSequence } from "../log/state.ts";
 import { withTree } from "../state.ts";
 import type { StorageState } from "../state.ts";
 import { tableFile } from "../table/file.ts";
-import { firstCompressedLevel, optionsAt } from "../table/compression.ts";
+import { optionsAt, withoutZstd } from "../table/compression.ts";
 import { COLUMN_FAMILIES } from "../types.ts";
 import type { StorageEffect } from "../types.ts";
 import { tableBytesAt, type LsmConfig } from "../lsm/config.ts";
@@ -239,12 +240,11 @@ function beginMerge(state: StorageState, merge: Merge, effects: StorageEffect[])
 }
 
 /** The settings for new tables. */
-function lsmOf({ config, tree: { version } }: StorageState): LsmConfig {
-  const compressFrom = firstCompressedLevel(config.lsm, LAST);
-  const lsm = { ...config.lsm, compressFrom };
+function lsmOf({ config: { lsm }, log, tree: { version } }: StorageState): LsmConfig {
+  const codecs = allows(log.level, "zstd_tables") ? lsm.codecs : withoutZstd(lsm.codecs);
   let bytes = 0;
   for (const cf of COLUMN_FAMILIES) for (const level of version.sums[cf]) bytes += level.dataBytes;
-  return { ...lsm, tableBytes: tableBytesAt(lsm, bytes) };
+  return { ...lsm, codecs, tableBytes: tableBytesAt(lsm, bytes) };
 }
 
 /** The fields that all jobs share. The job gets the next `numbers` table numbers. */
@@ -253,12 +253,12 @@ function commonOf(
   numbers: number,
 ): Omit<JobCommon, "boundaries" | "exactCuts"> {
   const { config, tree: now } = state;
-  const { table, tableBytes } = lsmOf(state);
+  const lsm = lsmOf(state);
   return {
     firstNumber: now.nextNumber,
     numbers,
-    options: table,
-    tableBytes,
+    options: optionsAt(lsm, 0),
+    tableBytes: lsm.tableBytes,
     sliceBytes: config.sliceBytes,
     bytesPerSecond: config.lsm.bytesPerSecond,
     summarizes: true,

@@ -33,8 +33,8 @@ export const smallMergeBytes = (config: LsmConfig): number =>
 export const DEFAULT_LSM: LsmConfig = {
   table: {
     blockBytes: 4 << 10,
+    zstdBlockBytes: 16 << 10,
     restartInterval: 16,
-    compression: "none",
     filterBits: 10,
     partitionBlocks: 128,
   },
@@ -45,8 +45,7 @@ export const DEFAULT_LSM: LsmConfig = {
   compactions: 1,
   bytesPerSecond: 32 * MIB,
   debtBytes: 64 * MIB,
-  compressFrom: 7,
-  compressesLast: true,
+  codecs: ["none", "none", "none", "zstd", "zstd", "zstd", "zstd"],
   manifestBytes: MIB,
   smallMergeBytes: SMALL_MERGE_BYTES,
 };

@@ -103,7 +103,7 @@ export interface LevelSum {
   readonly byNumber: IdMap<TableMeta>;
   /** In levels 1 to 5: the tables that overlap nothing in the next level, ascending. */
   readonly movable: readonly TableMeta[];
-  /** In the last level: the tables that compression would shrink, ascending. */
+  /** From level 1 on: the tables that a codec may shrink, ascending. */
   readonly compressible: readonly TableMeta[];
 }
 

@@ -5,6 +5,7 @@ import type { Key } from "../../base/bytes.ts";
 import * as idMap from "../../base/id-map.ts";
 import type { KeyRange } from "../../base/range.ts";
 import { COLUMN_FAMILIES } from "../types.ts";
+import { needsCompression } from "../table/compression.ts";
 import type { TableMeta } from "../table/types.ts";
 import type { ColumnFamily } from "../types.ts";
 import { changedRun, endsBefore, overlapping, overlapsRun } from "./run.ts";
@@ -98,7 +99,7 @@ interface Change {
   readonly fresh: readonly TableMeta[];
 }
 
-const isCompressible = ({ summary }: TableMeta): boolean => summary?.isCompressible === true;
+const isCompressible = (table: TableMeta): boolean => needsCompression(table, "zstd");
 
 /** The sum of `level` after the changes of all levels, which have led to `runs`. */
 function sumAfter(
@@ -123,9 +124,8 @@ function sumAfter(
     withRangeTombstones: [...comes, ...stays],
     byNumber: byNumber.done(),
     movable,
-    compressible: isLast
-      ? changedRun(sum.compressible, left, fresh.filter(isCompressible))!
-      : NO_TABLES,
+    compressible:
+      level === 0 ? NO_TABLES : changedRun(sum.compressible, left, fresh.filter(isCompressible))!,
   };
 }
 

@@ -7,6 +7,7 @@ import { readU32 } from "../../base/big-endian.ts";
 import { EMPTY_BYTES, keyFromCodes, keyFromRange } from "../../base/bytes.ts";
 import type { Key } from "../../base/bytes.ts";
 import { RESTARTS_AT, RESTART_BYTES } from "./block.ts";
+import type { PartBounds } from "./block-parts.ts";
 import type { Resident } from "./eviction.ts";
 import type { Copies } from "./copies.ts";
 import type { EntryHead } from "./entry-head.ts";
@@ -20,6 +21,9 @@ export const CORRUPT = -2;
  * (measured: about 430 bytes).
  */
 const BLOCK_OVERHEAD = 430;
+
+/** The same for the bounds of a part, and the list that holds it. */
+const PART_OVERHEAD = 200;
 
 const CACHE_LINE_BYTES = 64;
 /** A larger block ends in a long value, which a scan may never look at. */
@@ -38,6 +42,10 @@ export class Block implements Resident {
   readonly table: number;
   readonly ordinal: number;
   readonly weight: number;
+  /** Set if this is only a part of a block. */
+  readonly bounds: PartBounds | undefined;
+  /** While the block is on probation, and has served lookups of this key alone. */
+  onlyKey: Key | undefined = undefined;
   chances = 0;
   place = -1;
   /** The cost of copying the block or its values for readers so far; see `SHARED_FROM`. */
@@ -55,10 +63,12 @@ export class Block implements Resident {
     bytes: Uint8Array,
     valuesEnd: number,
     groups: number,
+    bounds?: PartBounds,
   ) {
     this.table = table;
     this.ordinal = ordinal;
-    this.weight = blockWeight(bytes.length);
+    this.weight = blockWeight(bytes.length) + (bounds === undefined ? 0 : PART_OVERHEAD);
+    this.bounds = bounds;
     this.bytes = bytes;
     this.valuesEnd = valuesEnd;
     this.groups = groups;

@@ -4,7 +4,8 @@ import type { Xxh32 } from "../../base/xxhash.ts";
 import type { BlockBuilder } from "./block.ts";
 import { Lz4Compressor } from "./lz4.ts";
 import { OutputBuffer } from "./output-buffer.ts";
-import { compressBlock, isCompressedBlock, SEAL_BYTES, seal, sealBound } from "./seal.ts";
+import { codecOf, compressByLz4, compressByZstd, SEAL_BYTES, seal, sealBound } from "./seal.ts";
+import type { Codec } from "./types.ts";
 import type { BlockCompression } from "./compression.ts";
 
 /** The buffers that the successive tables of a job share. */
@@ -20,6 +21,7 @@ export class BlockWriter {
   /** The size of the file so far, and the bytes that compression has saved. */
   end = 0;
   saved = 0;
+  hasZstd = false;
   private readonly seed: number;
   private readonly compression: BlockCompression;
   private readonly buffers: BlockBuffers;
@@ -28,10 +30,6 @@ export class BlockWriter {
     this.seed = seed;
     this.compression = compression;
     this.buffers = buffers;
-  }
-
-  get isCompressible(): boolean {
-    return this.compression.isCompressible;
   }
 
   /** Finishes and appends a data block. Returns its size in the file, as the other methods do. */
@@ -45,22 +43,23 @@ export class BlockWriter {
     }
     buffers.output.reserve(size + SEAL_BYTES);
     builder.finish(buffers.output.bytes, buffers.output.filled);
-    return this.seal(size, false);
+    return this.seal(size, "none");
   }
 
-  /** Appends the data block `sealed` of another table, which has `size` bytes uncompressed. */
-  copy(sealed: Uint8Array, size: number): number {
+  /** Appends the data block `sealed` of another table, which is `block` once it is unsealed. */
+  copy(sealed: Uint8Array, block: Uint8Array): number {
+    const codec = codecOf(sealed);
+    if (codec === "none" || !this.compression.accepts(codec))
+      return this.compression.tries(block.length) ? this.compress(block) : this.add(block);
     const body = sealed.subarray(0, -SEAL_BYTES);
-    if (!isCompressedBlock(sealed))
-      return this.compression.tries(body.length) ? this.compress(body) : this.add(body);
-    this.saved += size - body.length;
-    return this.add(body, true);
+    this.saved += block.length - body.length;
+    return this.add(body, codec);
   }
 
   /** Appends a block as it is. */
-  add(body: Uint8Array, isCompressed: boolean = false): number {
+  add(body: Uint8Array, codec: Codec = "none"): number {
     this.place(body);
-    return this.seal(body.length, isCompressed);
+    return this.seal(body.length, codec);
   }
 
   /** Appends the footer, which has no trailer. */
@@ -73,12 +72,16 @@ export class BlockWriter {
     const { buffers } = this;
     const { output } = buffers;
     output.reserve(sealBound(block.length));
-    buffers.compressor ??= new Lz4Compressor();
-    const size = compressBlock(buffers.compressor, block, output.bytes, output.filled);
+    const target = output.bytes.subarray(output.filled);
+    const codec = this.compression.codecFor(block.length);
+    const size =
+      codec === "zstd"
+        ? compressByZstd(block, target)
+        : compressByLz4((buffers.compressor ??= new Lz4Compressor()), block, target);
     this.compression.record(block.length, size !== undefined);
     if (size === undefined || this.compression.isSampling) return this.add(block);
     this.saved += block.length - size;
-    return this.seal(size, true);
+    return this.seal(size, codec);
   }
 
   private place(bytes: Uint8Array): void {
@@ -88,9 +91,10 @@ export class BlockWriter {
   }
 
   /** Seals the `size` bytes that lie behind the output. */
-  private seal(size: number, isCompressed: boolean): number {
+  private seal(size: number, codec: Codec): number {
+    this.hasZstd ||= codec === "zstd";
     const { bytes, filled } = this.buffers.output;
-    seal(bytes, filled, filled + size, isCompressed, this.seed, this.end, this.buffers.xxh32);
+    seal(bytes, filled, filled + size, codec, this.seed, this.end, this.buffers.xxh32);
     return this.advance(size + SEAL_BYTES);
   }
 

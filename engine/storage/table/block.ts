@@ -32,7 +32,10 @@ const [SMALL_COPY, WORD_COPY] = [24, 288];
 const FIRST_ROOM = 512;
 
 export class BlockBuilder {
+  /** The number of entries so far. */
+  count = 0;
   private readonly restartInterval: number;
+  private readonly groupBytes: number;
   private heads: Uint8Array = new Uint8Array(FIRST_ROOM);
   private headsEnd = 0;
   private values: Uint8Array = new Uint8Array(FIRST_ROOM);
@@ -41,10 +44,14 @@ export class BlockBuilder {
   /** Two numbers per restart point: its offset in `heads`, and in `values`. */
   private readonly restarts: number[] = [];
   private sinceRestart = 0;
+  /** The end of `values` at which the current group is full. */
+  private groupEnd = 0;
 
-  constructor(restartInterval: number) {
+  /** A group ends after `restartInterval` entries, or `groupBytes` of values. */
+  constructor(restartInterval: number, groupBytes: number = 2 ** 29) {
     assert(restartInterval >= 1, "a restart is an entry");
     this.restartInterval = restartInterval;
+    this.groupBytes = groupBytes;
   }
 
   get isEmpty(): boolean {
@@ -58,12 +65,17 @@ export class BlockBuilder {
 
   /** The key must be greater than the previous one, with which it has `common` bytes in common. */
   add(entry: EntryBytes, common: number): void {
-    const isRestart = this.headsEnd === 0 || this.sinceRestart === this.restartInterval;
+    const isRestart =
+      this.headsEnd === 0 ||
+      this.sinceRestart === this.restartInterval ||
+      this.valuesEnd >= this.groupEnd;
     if (isRestart) {
       this.restarts.push(this.headsEnd, this.valuesEnd);
       this.sinceRestart = 0;
+      this.groupEnd = this.valuesEnd + this.groupBytes;
     }
     this.sinceRestart += 1;
+    this.count += 1;
     const shared = isRestart ? 0 : common;
     const { keys, keyEnd, valueStart, valueEnd } = entry;
     const rest = entry.keyStart + shared;
@@ -90,6 +102,7 @@ export class BlockBuilder {
     }
     target.set(this.heads.subarray(0, headsEnd), offset + headsAt);
     target.set(this.values.subarray(0, valuesEnd), offset + valuesAt);
+    this.count = 0;
     this.headsEnd = 0;
     this.valuesEnd = 0;
     restarts.length = 0;

@@ -6,11 +6,11 @@
 import { type Key, keyFromRange } from "../../base/bytes.ts";
 import type { DiskReader } from "../disk.ts";
 import { CachedBlocks, COPY_COST, PassedBlocks, ResidentBlocks } from "./cached-blocks.ts";
-import { ScannedBlocks, SHARED_FROM } from "./cached-blocks.ts";
+import { ScannedBlocks } from "./cached-blocks.ts";
+import { partFor } from "./block-parts.ts";
 import { filterKeyLength } from "./filter-key.ts";
-import { CORRUPT, blockWeight } from "./block-reader.ts";
+import { CORRUPT } from "./block-reader.ts";
 import type { Block } from "./block-reader.ts";
-import { EvictionRing } from "./eviction.ts";
 import { Copies } from "./copies.ts";
 import { TableCursor } from "./cursor.ts";
 import { DiskReads } from "./disk-reads.ts";
@@ -29,7 +29,8 @@ import {
 } from "./open-table.ts";
 import type { RebuiltIndexes } from "./rebuilt-index.ts";
 import type { Flaw } from "./open-table.ts";
-import { Spares, roomOf } from "./spares.ts";
+import { Residents, SHARED_FROM } from "./residents.ts";
+import { codecOf } from "./seal.ts";
 import { type ReadAhead, ReadAheads, StreamedBlocks } from "./stream.ts";
 import { TOMBSTONE } from "./types.ts";
 import type { Entry, EntryCursor, TableDamage, TableMeta } from "./types.ts";
@@ -73,22 +74,19 @@ export class TableCache {
   /** Lends read-ahead buffers, which are valid until the running attempt ends. */
   readonly aheads: ReadAheads = new ReadAheads();
   readonly hash: KeyHash = new KeyHash();
-  private readonly capacityBytes: number;
-  private readonly tables: Map<number, OpenTable> = new Map();
-  private readonly ring: EvictionRing<OpenTable | Block> = new EvictionRing();
+  private readonly residents: Residents;
   private readonly head: EntryHead = new EntryHead();
-  private readonly spares: Spares = new Spares();
   private readonly copies: Copies = new Copies();
   private damage: TableDamage[] = [];
 
   /** A cache that takes up to `capacityBytes` of memory. See `DiskReads` for `lastReadUs`. */
   constructor(disk: DiskReader, capacityBytes: number, lastReadUs?: () => number) {
     this.disk = this.reads = new DiskReads(disk, lastReadUs);
-    this.capacityBytes = capacityBytes;
+    this.residents = new Residents(capacityBytes);
   }
 
   get usedBytes(): number {
-    return this.ring.weight;
+    return this.residents.weight;
   }
 
   /**
@@ -130,7 +128,7 @@ export class TableCache {
     }
     const ordinal = table.index.find(key);
     if (ordinal < 0) return undefined;
-    const block = this.block(table, ordinal);
+    const block = this.block(table, ordinal, key);
     if (block === undefined) {
       if (!this.isPending) return undefined;
       return meta.cf === "default" ? PENDING_VALUE : TOMBSTONE;
@@ -150,7 +148,7 @@ export class TableCache {
       const table = this.partition(whole, section);
       if (table === undefined) return undefined;
       for (let at = Math.max(table.index.find(key), 0); at < table.index.count; at++) {
-        const block = this.block(table, at);
+        const block = this.block(table, at, key);
         if (block === undefined) return undefined;
         const value = block.ceiling(key, head);
         if (value >= 0) {
@@ -185,7 +183,7 @@ export class TableCache {
 
   /** As `cursor`, but it reads nothing: it becomes invalid at a block that is not cached. */
   cachedCursor(meta: TableMeta): EntryCursor | undefined {
-    const table = this.tables.get(meta.number);
+    const table = this.residents.tables.get(meta.number);
     return table && new TableCursor(new ResidentBlocks(this, table));
   }
 
@@ -203,7 +201,7 @@ export class TableCache {
   }
 
   get isNearlyFull(): boolean {
-    return this.ring.weight >= this.capacityBytes - this.capacityBytes / 16;
+    return this.residents.isNearlyFull;
   }
 
   /**
@@ -228,13 +226,13 @@ export class TableCache {
 
   /** Evicts a table whose file has been deleted, or is about to be. */
   forget(number: number): void {
-    const table = this.tables.get(number);
-    if (table !== undefined) this.drop(table);
+    const table = this.residents.tables.get(number);
+    if (table !== undefined) this.residents.drop(table);
   }
 
   /** Evicts all tables and blocks. */
   clear(): void {
-    for (const table of this.tables.values()) this.drop(table);
+    for (const table of this.residents.tables.values()) this.residents.drop(table);
   }
 
   /** For jobs and tools, which read outside attempts: the corruption found since the last call. */
@@ -246,7 +244,7 @@ export class TableCache {
 
   /** Returns the table, opening it if necessary. Undefined on a failure, which is recorded. */
   table(meta: TableMeta): OpenTable | undefined {
-    const known = this.tables.get(meta.number);
+    const known = this.residents.tables.get(meta.number);
     if (known !== undefined) return known.touch();
     this.reads.expect(tableFile(meta.number), Math.max(0, meta.size - TAIL_BYTES), meta.size);
     const sections = (this.rebuilt?.sections ?? readSectionsOf)(this.disk, meta);
@@ -256,9 +254,7 @@ export class TableCache {
       return undefined;
     }
     const table = new OpenTable(meta, sections.value);
-    this.tables.set(meta.number, table);
-    this.ring.add(table);
-    this.shrink(0);
+    this.residents.addTable(table);
     return table;
   }
 
@@ -266,43 +262,52 @@ export class TableCache {
   partition(table: OpenTable, ordinal: number): OpenTable | undefined {
     const known = table.directory === undefined ? table : table.partitions[ordinal];
     if (known !== undefined) return known.touch();
-    const room = this.spares.take(partitionSize(table, ordinal));
+    const { spares } = this.residents;
+    const room = spares.take(partitionSize(table, ordinal));
     const read = (this.rebuilt?.partition ?? readPartition)(this.disk, table, ordinal, room);
-    this.spares.give(room);
+    spares.give(room);
     if (!read.ok) {
       this.noteFlaw(table, ordinal, read.flaw);
       return undefined;
     }
-    if (table.place < 0) return read.value;
-    table.partitions[ordinal] = read.value;
-    this.ring.add(read.value);
-    this.shrink(0);
+    this.residents.addTable(read.value);
     return read.value;
   }
 
   /**
    * A block of a partition, valid until the next block is requested from the cache. Undefined on a
-   * failure, which is recorded.
+   * failure, which is recorded. For a lookup of `key`, a part of the block may stand for it.
    */
-  block(table: OpenTable, ordinal: number): Block | undefined {
-    const known = table.blocks[ordinal];
-    if (known !== undefined) {
-      this.hits += 1;
-      known.chances = 1;
-      return known;
-    }
-    const room = this.roomFor(sealedSize(table.index, ordinal));
-    const read = readBlock(this.disk, table, ordinal, this.head, room, this.spares);
+  block(table: OpenTable, ordinal: number, key?: Key): Block | undefined {
+    let known = table.blocks[ordinal];
+    if (key !== undefined && table.parts !== undefined)
+      known ??= partFor(table.parts, ordinal, key);
+    if (known === undefined) return this.load(table, ordinal, key);
+    this.hits += 1;
+    known.chances = 1;
+    if (known.onlyKey !== undefined && known.onlyKey !== key) known.onlyKey = undefined;
+    return known;
+  }
+
+  private load(table: OpenTable, ordinal: number, key: Key | undefined): Block | undefined {
+    const { residents } = this;
+    const { spares } = residents;
+    residents.endProbation();
+    const size = sealedSize(table.index, ordinal);
+    const room = residents.roomFor(size);
+    const read = readBlock(this.disk, table, ordinal, this.head, room, spares);
     if (read.ok || read.flaw !== PENDING) this.misses += 1;
     if (!read.ok) {
-      this.spares.give(room);
+      spares.give(room);
       this.noteFlaw(table, ordinal, read.flaw);
       return undefined;
     }
     const block = read.value;
+    const isLarge = block.groups > 1 && codecOf(room, size) === "zstd";
     // A compressed block was decompressed into another buffer, so `room` is free.
-    if (block.bytes !== room) this.spares.give(room);
-    this.remember(table, block);
+    if (block.bytes !== room) spares.give(room);
+    residents.addBlock(table, table.blocks, block);
+    if (isLarge && key !== undefined) residents.putOnProbation(table, block, key);
     return block;
   }
 
@@ -322,11 +327,6 @@ export class TableCache {
     if (block.copies >= SHARED_FROM) return true;
     block.copies += cost;
     return false;
-  }
-
-  /** Recycles the buffer of an evicted block, unless a reader may hold a view of it. */
-  private reuse(block: Block): void {
-    if (block.copies < SHARED_FROM) this.spares.give(block.bytes);
   }
 
   /** Records a failed read of a block or partition. A pending read only sets `isPending`. */
@@ -355,43 +355,5 @@ export class TableCache {
       ({ table, offset }) => table === damage.table && offset === damage.offset,
     );
     if (!isKnown) this.damage.push(damage);
-  }
-
-  /** A buffer for a block of `size` bytes. Evicts first, so that a victim's buffer is reused. */
-  private roomFor(size: number): Uint8Array {
-    this.shrink(blockWeight(roomOf(size)));
-    return this.spares.take(size);
-  }
-
-  private remember(table: OpenTable, block: Block): void {
-    this.shrink(block.weight);
-    // The table may have been evicted under its cursor, or the cache may be too small.
-    if (table.place < 0 || this.ring.weight + block.weight > this.capacityBytes) return;
-    table.blocks[block.ordinal] = block;
-    block.siblings = table.blocks;
-    this.ring.add(block);
-  }
-
-  /** Evicts until `weight` more bytes fit, or the cache is empty. */
-  private shrink(weight: number): void {
-    while (this.ring.weight > 0 && this.ring.weight + weight > this.capacityBytes) {
-      const victim = this.ring.victim();
-      if (victim instanceof OpenTable) this.drop(victim);
-      else this.dropBlock(victim);
-    }
-  }
-
-  private dropBlock(block: Block): void {
-    this.ring.remove(block);
-    this.reuse(block);
-    block.siblings![block.ordinal] = undefined;
-  }
-
-  private drop(table: OpenTable): void {
-    if (table.parent === undefined) this.tables.delete(table.meta.number);
-    else table.parent.partitions[table.ordinal] = undefined;
-    for (const partition of table.partitions) if (partition !== undefined) this.drop(partition);
-    this.ring.remove(table);
-    for (const block of table.blocks) if (block !== undefined) this.dropBlock(block);
   }
 }

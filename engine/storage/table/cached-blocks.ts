@@ -6,10 +6,9 @@ import type { TableCache } from "./cache.ts";
 import type { BlockSource } from "./cursor.ts";
 import type { TableIndex } from "./index-block.ts";
 import type { OpenTable } from "./open-table.ts";
+import { SHARED_FROM } from "./residents.ts";
 import { BlockStream, KeptReadAhead, type ReadAhead } from "./stream.ts";
 
-/** When the copies from a block have cost this much, readers get views of it instead. */
-export const SHARED_FROM = 64;
 /** What a copy costs. One of a single value from a full cache costs 1. */
 export const COPY_COST = 16;
 /** After this many consecutive blocks, a scan no longer evicts others from the cache. */

@@ -10,9 +10,9 @@
  *  index block                   16  4  size of the index block, sealed
  *  properties block              20  4  size of the properties block, sealed
  *  footer                        24  4  size of all partitions (`partitions.ts`), sealed
- *                                28  4  XXH32 of bytes 0 to 28, seed 0
+ *                                28  4  XXH32 of bytes 0 to 28; seed 3 in version 3, else 0
  *                                32  7  "RUTILET"
- *                                39  1  version: 2 with partitions, else 1
+ *                                39  1  version: 3 with zstd, else 2 with partitions, else 1
  * ```
  *
  * The number was assigned by the store that wrote the table; a store that receives the file gives
@@ -26,9 +26,10 @@ import { xxh32 } from "../../base/xxhash.ts";
 export const FOOTER_BYTES = 40;
 
 /** The highest version that this program reads. */
-export const TABLE_VERSION = 2;
+export const TABLE_VERSION = 3;
 
 const MAGIC = "RUTILET";
+const ZSTD_VERSION = 3;
 const COVERED = 28;
 const MAGIC_AT = 32;
 
@@ -59,7 +60,7 @@ export function tableSeed(number: number): number {
   return xxh32(bytes, 0, 8, 0);
 }
 
-export function encodeFooter(footer: Footer): Uint8Array {
+export function encodeFooter(footer: Footer, hasZstd: boolean = false): Uint8Array {
   const bytes = new Uint8Array(FOOTER_BYTES);
   writeSafeU64(footer.number, bytes, 0);
   const { dataSize, filterSize, indexSize, propertiesSize, partitionsSize = 0 } = footer;
@@ -68,9 +69,10 @@ export function encodeFooter(footer: Footer): Uint8Array {
     assert(size <= 0xffff_ffff, "a table is smaller than 4 GiB");
     writeU32(size, bytes, 8 + 4 * i);
   }
-  writeU32(xxh32(bytes, 0, COVERED, 0), bytes, COVERED);
+  const version = hasZstd ? ZSTD_VERSION : partitionsSize === 0 ? 1 : 2;
+  writeU32(checksumOf(bytes, version), bytes, COVERED);
   for (let i = 0; i < MAGIC.length; i++) bytes[MAGIC_AT + i] = MAGIC.charCodeAt(i);
-  bytes[MAGIC_AT + MAGIC.length] = partitionsSize === 0 ? 1 : 2;
+  bytes[MAGIC_AT + MAGIC.length] = version;
   return bytes;
 }
 
@@ -87,7 +89,7 @@ export function decodeFooter(bytes: Uint8Array, fileSize: number): ReadFooter {
     return { ok: false, reason: "unreadable", detail };
   }
   const number = readSafeU64(bytes, 0);
-  if (xxh32(bytes, 0, COVERED, 0) !== readU32(bytes, COVERED) || number === undefined) {
+  if (checksumOf(bytes, version) !== readU32(bytes, COVERED) || number === undefined) {
     return corrupt("the footer does not match its checksum");
   }
   const dataSize = readU32(bytes, 8);
@@ -95,8 +97,8 @@ export function decodeFooter(bytes: Uint8Array, fileSize: number): ReadFooter {
   const indexSize = readU32(bytes, 16);
   const propertiesSize = readU32(bytes, 20);
   const partitionsSize = readU32(bytes, 24);
-  // The checksum does not cover the version.
-  if ((version === 1) !== (partitionsSize === 0))
+  // The checksum does not tell the first two versions apart.
+  if (version !== ZSTD_VERSION && (version === 1) !== (partitionsSize === 0))
     return corrupt("the footer contradicts its version");
   if (
     dataSize + partitionsSize + filterSize + indexSize + propertiesSize + FOOTER_BYTES !==
@@ -105,7 +107,10 @@ export function decodeFooter(bytes: Uint8Array, fileSize: number): ReadFooter {
     return corrupt("the sizes in the footer do not add up to the file size");
   }
   const footer = { number, dataSize, filterSize, indexSize, propertiesSize };
-  return { ok: true, footer: version === 1 ? footer : { ...footer, partitionsSize } };
+  return { ok: true, footer: partitionsSize === 0 ? footer : { ...footer, partitionsSize } };
 }
+
+const checksumOf = (bytes: Uint8Array, version: number): number =>
+  xxh32(bytes, 0, COVERED, version < ZSTD_VERSION ? 0 : version);
 
 const corrupt = (detail: string): ReadFooter => ({ ok: false, reason: "corrupt", detail });

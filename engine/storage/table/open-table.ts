@@ -40,7 +40,7 @@ export interface TableSections extends Partition {
 /** Approximate memory of an open table besides its index and filter. */
 const TABLE_OVERHEAD = 1300;
 /** Memory of a block's slot in `blocks`, whether or not the block is cached. */
-const BLOCK_PLACE = 8;
+export const BLOCK_PLACE = 8;
 /** An index and filter serve many blocks, so they outlast a block by this factor in the cache. */
 const INDEX_CHANCES = 8;
 
@@ -58,11 +58,13 @@ export class OpenTable implements Resident {
   readonly filterSize: number;
   readonly directory: Uint32Array | undefined;
   readonly blocks: (Block | undefined)[];
+  /** The cached parts of its blocks (`block-parts.ts`). */
+  parts: (Block | undefined)[] | undefined = undefined;
   readonly partitions: (OpenTable | undefined)[];
   /** For a partition: its table, and its `ordinal` in that table. */
   readonly parent: OpenTable | undefined;
   readonly ordinal: number;
-  readonly weight: number;
+  weight: number;
   chances: number = INDEX_CHANCES;
   place = -1;
 

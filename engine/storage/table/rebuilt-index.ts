@@ -6,9 +6,9 @@
  * them one after another:
  *
  * 1. It computes the size of the next block from the block's own bytes. The codec is stored behind
- *    the block, so the scan computes one size for a stored block and one for a compressed block.
+ *    the block, so the scan computes one size for each codec.
  * 2. It accepts the size at which the block's checksum matches.
- * 3. If neither matches, the block is damaged, and the start of the next block is unknown. The scan
+ * 3. If none matches, the block is damaged, and the start of the next block is unknown. The scan
  *    ends. Its index maps all later keys to the damaged block, so that a read of such a key reports
  *    damage instead of finding nothing.
  */
@@ -22,10 +22,9 @@ import { EntryHead } from "./entry-head.ts";
 import { tableFile } from "./file.ts";
 import { FOOTER_BYTES, tableSeed } from "./footer.ts";
 import { decodeIndex, IndexBuilder } from "./index-block.ts";
-import { lz4End } from "./lz4.ts";
 import { OpenTable, readPartition, readSections, readSectionsOf } from "./open-table.ts";
 import type { Checked, TableReader, TableSections } from "./open-table.ts";
-import { SEAL_BYTES, unseal } from "./seal.ts";
+import { compressedEnds, SEAL_BYTES, unseal } from "./seal.ts";
 import type { TableMeta } from "./types.ts";
 
 /** The size of the first read of a block. `blockAt` reads more if the block is larger. */
@@ -134,8 +133,7 @@ function blockAt(disk: TableReader, span: Span, offset: number): BlockEntries | 
   for (let length = FIRST_READ_BYTES; ; length *= 4) {
     const bytes = readPrefix(disk, span.meta, offset, Math.min(length, span.to - offset));
     if (bytes.length < RESTARTS_AT + SEAL_BYTES) return undefined;
-    // A compressed block begins with its uncompressed size, in four bytes (`seal.ts`).
-    for (const size of [storedSize(bytes, head), lz4End(bytes, 4, readU32(bytes, 0))]) {
+    for (const size of [storedSize(bytes, head), ...compressedEnds(bytes)]) {
       if (size === undefined || size + SEAL_BYTES > bytes.length) continue;
       const sealed = bytes.subarray(0, size + SEAL_BYTES);
       const section = unseal(sealed, span.seed, offset, disk.xxh32);

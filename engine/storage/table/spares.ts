@@ -29,9 +29,24 @@ export class Spares {
   give(array: Uint8Array): void {
     const { length } = array;
     assert(length === array.buffer.byteLength, "only whole buffers are recycled");
-    if (length % GRAIN !== 0 || length > LARGEST || this.bytes + length > KEPT_BYTES) return;
+    if (length % GRAIN !== 0 || length > LARGEST) return;
+    // Sizes that nobody takes any more would otherwise fill the pool for ever.
+    while (this.bytes + length > KEPT_BYTES) {
+      const most = this.largestShare();
+      if (most === length) return;
+      this.bySize.get(most)!.pop();
+      this.bytes -= most;
+    }
     this.bytes += length;
     this.bySize.getOrInsert(length, []).push(array);
+  }
+
+  /** The size whose buffers take most of the pool. */
+  private largestShare(): number {
+    let [size, most] = [0, 0];
+    for (const [room, { length }] of this.bySize)
+      if (room * length > most) [size, most] = [room, room * length];
+    return size;
   }
 }
 

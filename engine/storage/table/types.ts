@@ -49,6 +49,8 @@ export interface TableMeta {
   readonly summary?: TableSummary;
   /** From feature level 9, the number in the footer of a table that another store has written. */
   readonly writtenAs?: number;
+  /** From feature level 14: its blocks were compressed with zstd where that pays, or sampled. */
+  readonly hasTriedZstd?: true;
 }
 
 /** What background work needs to know of a table's values, so that it need not read them. */
@@ -78,17 +80,27 @@ export interface TableSummary extends ValueSummary {
   readonly isCompressible: boolean;
 }
 
-/** How a table is written. */
-export interface TableOptions {
+export type Codec = "none" | "lz4" | "zstd";
+
+/** What the tables of all levels have in common. */
+export interface TableLayout {
   /** Uncompressed size at which a block is closed, in bytes. */
   readonly blockBytes: number;
+  /** The same for blocks that zstd compresses, if it is larger. */
+  readonly zstdBlockBytes?: number | undefined;
   /** Entries between restart points. */
   readonly restartInterval: number;
-  readonly compression: "none" | "lz4";
   /** Bits of the filter for each filter key; 0 for no filter. */
   readonly filterBits: number;
   /** A table with more data blocks gets partitions of so many (`partitions.ts`). Absent: never. */
   readonly partitionBlocks?: number | undefined;
+}
+
+/** How a table is written. */
+export interface TableOptions extends TableLayout {
+  readonly compression: Codec;
+  /** The codec of the last level, in which the entries will end up. */
+  readonly lastCompression?: Codec;
 }
 
 /** A corrupt or unreadable part of a table, and the key range that is lost with it. */

@@ -43,9 +43,11 @@ export class WriterBuffers extends BlockBuffers {
   readonly filter: FilterBuilder | undefined;
   readonly entry: EntryBytes = new EntryBytes();
 
-  constructor({ restartInterval, filterBits }: TableOptions) {
+  constructor({ restartInterval, filterBits, blockBytes, compression }: TableOptions) {
     super();
-    this.builder = new BlockBuilder(restartInterval);
+    // The cache divides a block of zstd at its restart points (`block-parts.ts`).
+    const groupBytes = compression === "zstd" ? blockBytes : undefined;
+    this.builder = new BlockBuilder(restartInterval, groupBytes);
     this.filter = filterBits > 0 ? new FilterBuilder(filterBits) : undefined;
   }
 }
@@ -68,7 +70,7 @@ export interface FinishedTable {
 export class TableWriter {
   private readonly number: number;
   private readonly cf: ColumnFamily;
-  private readonly blockBytes: number;
+  private readonly compression: BlockCompression;
   private readonly block: BlockBuilder;
   private readonly partitionBlocks: number;
   /** The finished partitions, their total size, and the top-level index. */
@@ -105,15 +107,14 @@ export class TableWriter {
     assert(options.blockBytes > 0, "a block has room");
     this.number = number;
     this.cf = cf;
-    this.blockBytes = options.blockBytes;
     this.partitionBlocks = options.partitionBlocks ?? Number.POSITIVE_INFINITY;
     assert(this.partitionBlocks > 0, "a partition has blocks");
     this.buffers = buffers;
     this.block = buffers.builder;
     this.filter = buffers.filter;
     this.summarizer = summarizer;
-    const compression = new BlockCompression(options, summarizer !== undefined);
-    this.file = new BlockWriter(tableSeed(number), compression, buffers);
+    this.compression = new BlockCompression(options, summarizer !== undefined);
+    this.file = new BlockWriter(tableSeed(number), this.compression, buffers);
     this.crc32 = resources.crc32;
   }
 
@@ -121,6 +122,11 @@ export class TableWriter {
   get size(): number {
     const rest = this.block.size + (this.filter?.size ?? 0) + this.index.size + this.partitionBytes;
     return this.file.end + this.file.saved + rest + 4 * SEAL_BYTES + FOOTER_BYTES;
+  }
+
+  /** The full size of the next block. */
+  get blockBytes(): number {
+    return this.compression.blockBytes;
   }
 
   get isBetweenBlocks(): boolean {
@@ -134,7 +140,7 @@ export class TableWriter {
 
   addBytes(entry: EntryBytes): void {
     this.block.add(entry, this.count(entry));
-    if (this.block.size >= this.blockBytes) this.finishBlock();
+    if (this.compression.isFull(this.block.size, this.block.count)) this.finishBlock();
   }
 
   /**
@@ -143,7 +149,7 @@ export class TableWriter {
    */
   addBlock(entries: BlockEntries): void {
     const { block, blockBytes } = this;
-    const size = entries.block!.valuesEnd;
+    const { bytes, valuesEnd: size } = entries.block!;
     const joins = !block.isEmpty && block.size < blockBytes / 2 && size < 1.5 * blockBytes;
     if (!joins && !block.isEmpty) this.finishBlock();
     for (let i = 0; i < entries.count; i++) {
@@ -152,7 +158,7 @@ export class TableWriter {
       if (joins) block.add(entries, shared);
     }
     if (joins) this.finishBlock();
-    else this.indexBlock(this.file.copy(entries.sealed, size));
+    else this.indexBlock(this.file.copy(entries.sealed, bytes.subarray(0, size)));
   }
 
   /** Notes the next entry, and returns what its key has in common with the previous one. */
@@ -215,16 +221,17 @@ export class TableWriter {
     const properties = { cf, entries, tombstones, rangeTombstones, ...bounds };
     const propertiesSize = file.add(encodeProperties(properties));
     const { number } = this;
-    file.addFooter(
-      encodeFooter({ number, dataSize, filterSize, indexSize, propertiesSize, partitionsSize }),
-    );
-    const { end: size, saved, isCompressible } = file;
+    const sections = { dataSize, filterSize, indexSize, propertiesSize, partitionsSize };
+    file.addFooter(encodeFooter({ number, ...sections }, file.hasZstd));
+    const { end: size, saved } = file;
+    const { isCompressible, triesZstd } = this.compression;
     const values = this.summarizer?.finish();
     const summary = values && {
       summary: { ...values, dataSize: UncompressedBytes(size + saved), isCompressible },
     };
     const chunks = this.take();
-    return { chunks, meta: { number, size, ...properties, crc32: this.crc, ...summary } };
+    const meta = { number, size, ...properties, crc32: this.crc, ...summary };
+    return { chunks, meta: triesZstd ? { ...meta, hasTriedZstd: true } : meta };
   }
 
   private finishPartition(): void {

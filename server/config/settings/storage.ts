@@ -124,7 +124,8 @@ export const ENGINE_SETTINGS = {
     kind: "size",
     bounds: ["1KiB", "1MiB"],
     field: "storage.lsm.table.blockBytes",
-    meaning: "size of a table's blocks before compression",
+    meaning:
+      "size of a table's blocks before compression; at least 8KiB to 16KiB where zstd shrinks them",
   },
   "rocksdb.defaultcf.bloom-filter-bits-per-key": {
     kind: "count",
@@ -134,18 +135,19 @@ export const ENGINE_SETTINGS = {
   },
   "rocksdb.defaultcf.compression-per-level": {
     kind: "texts",
-    defaultText: "none",
+    defaultText: "`no` for three levels, and then the last level's codec",
     meaning: [
-      "seven values `no` or `lz4`, with `lz4` from some level on. Other codecs of RocksDB, such",
-      "as `zstd`, select LZ4",
+      "seven values `no`, `lz4` or `zstd`. `snappy` and `lz4hc` select LZ4, and `zlib` and `bz2`",
+      "zstd. Level 0 is compressed on the store's own thread",
     ],
   },
   "rocksdb.defaultcf.bottommost-level-compression": {
     kind: "text",
+    defaultText: "the list's last value if you set it, else `zstd`",
     meaning: [
-      "`lz4` compresses the blocks of the last level where that saves a",
-      "quarter of their size. With `disable`, `compression-per-level` alone decides. If you set",
-      "that list, its last value is the default here",
+      "the codec of the last level. With `disable`, the list decides, and without a list nothing",
+      "is compressed. LZ4 stands in for zstd until [all nodes are",
+      "upgraded](../operate/upgrading.md), and in blocks above 4 MiB",
     ],
   },
   "rocksdb.defaultcf.target-file-size-base": {

@@ -6,7 +6,9 @@ import { LATEST_LEVEL, OLDEST_LEVEL } from "../../../engine/base/features.ts";
 import { StoreId, Ticket } from "../../../engine/base/ids.ts";
 import { createWire } from "../../../engine/base/wire.ts";
 import type { DiskInput, DiskOperation } from "../../../engine/storage/disk.ts";
-import { DEFAULT_LSM } from "../../../engine/storage/lsm/config.ts";
+import { LAST } from "../../../engine/storage/lsm/compaction/tiering.ts";
+import type { Codec } from "../../../engine/storage/table/types.ts";
+import { DEFAULT_LSM, type LsmConfig } from "../../../engine/storage/lsm/config.ts";
 import { runStoreJob } from "../../../engine/store/disk/jobs.ts";
 import type { Job } from "../../../engine/storage/lsm/types.ts";
 import { open } from "../../../engine/storage/open.ts";
@@ -19,7 +21,7 @@ import type {
   StorageEffect,
   StorageInput,
 } from "../../../engine/storage/types.ts";
-import { between, pick, type Random } from "../../base/random.ts";
+import { between, pick } from "../../base/random.ts";
 import { compactionProblem } from "../../checkers/bounds/tables.ts";
 import type { Crash, SimulatedDisk } from "../../disk/disk.ts";
 import { EncryptedDisk } from "../../disk/encrypted-disk.ts";
@@ -59,12 +61,13 @@ export abstract class Host {
     const { disk, model } = this;
     const keys = disk instanceof EncryptedDisk ? disk.unlock() : "ok";
     model.check("encryption", keys === "ok", () => `${this.name}: ${JSON.stringify(keys)}`);
-    const opened = open(disk, drawConfig(model.random), WIRE);
+    const opened = open(disk, drawConfig(model), WIRE);
     if (!opened.ok) return model.fail("recovery", `${this.name}: ${opened.file}: ${opened.detail}`);
     const [damage] = opened.recovered.damage;
     model.check("tables", !damage, () => `${this.name}: ${damage?.file}: ${damage?.detail}`);
     this.tables = new TableCache(disk, model.oneIn(6) ? model.oneOf(0, 4000) : 1 << 20);
     this.state = withLevel(opened.state, between(model.random, OLDEST_LEVEL, LATEST_LEVEL));
+    model.level = Math.max(model.level, this.state.log.level);
     this.#take(opened.effects);
     if (opened.recovered.identity !== undefined) return opened.recovered;
     const identity = { cluster: 1n, store: StoreId(1) };
@@ -156,16 +159,21 @@ export abstract class Host {
 }
 
 /** So small that a few hundred writes fill several levels. */
-const drawConfig = (random: Random): StorageConfig => ({
-  segmentBytes: pick(random, [600, 3000, 20_000]),
-  preallocateBytes: pick(random, [0, 512, 4096]),
-  sliceBytes: pick(random, [200, 1000, 1 << 16]),
-  lsm: {
+function drawConfig({ random, world }: Model): StorageConfig {
+  const segmentBytes = pick(random, [600, 3000, 20_000]);
+  const preallocateBytes = pick(random, [0, 512, 4096]);
+  const sliceBytes = pick(random, [200, 1000, 1 << 16]);
+  const blockBytes = pick(random, [60, 250, 4096]);
+  const codecsFrom = (first: number): readonly Codec[] =>
+    DEFAULT_LSM.codecs.map((_, level) =>
+      level < Math.min(first, LAST) ? "none" : world.knobs.zstd ? "zstd" : "lz4",
+    );
+  const lsm: LsmConfig = {
     ...DEFAULT_LSM,
     table: {
-      blockBytes: pick(random, [60, 250, 4096]),
+      blockBytes,
+      zstdBlockBytes: 4 * blockBytes,
       restartInterval: pick(random, [1, 3, 16]),
-      compression: "none",
       filterBits: pick(random, [0, 2, 10]),
       partitionBlocks: pick(random, [2, 128]),
     },
@@ -174,7 +182,8 @@ const drawConfig = (random: Random): StorageConfig => ({
     levelBytes: pick(random, [500, 2000, 20_000]),
     levelGrowth: between(random, 2, 3),
     compactions: between(random, 1, 3),
-    compressFrom: between(random, 1, 7),
+    codecs: codecsFrom(between(random, 1, 7)),
     manifestBytes: pick(random, [500, 5000]),
-  },
-});
+  };
+  return { segmentBytes, preallocateBytes, sliceBytes, lsm };
+}

@@ -58,6 +58,8 @@ export class Model {
   random: Random = MEDIAN;
   /** The last timestamp that was issued. */
   now: bigint = 1_000_000n << 18n;
+  /** The highest feature level that a node has had. */
+  level: number = 0;
   /** Bytes that are added to some keys. A hundred times as many are added to a few values. */
   readonly padding: number;
 

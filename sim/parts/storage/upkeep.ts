@@ -21,8 +21,7 @@ import type { Region } from "./model.ts";
 import { Node } from "./node.ts";
 import { changed, rawRead, txnRead } from "./requests.ts";
 import { read, verify, write } from "./serving.ts";
-import { LAST } from "../../../engine/storage/lsm/compaction/tiering.ts";
-import { firstCompressedLevel } from "../../../engine/storage/table/compression.ts";
+import { allows } from "../../../engine/base/features.ts";
 
 /** A node that has more work than this, without new input, will never rest. */
 const MAX_WORK = 20_000;
@@ -195,16 +194,23 @@ export function checkLeaks(node: Node): void {
   checkCompression(node);
 }
 
-/** However a table has reached the last level, it ends up compressed if the settings say so. */
-function checkCompression({ model, name, state: { tree, config } }: Node): void {
-  const isOn = firstCompressedLevel(config.lsm, LAST) <= LAST;
-  if (!isOn || tree.stalled || tree.maxMergeBytes < Infinity) return;
+/** However a table has reached its level, it ends up with the codec that the settings name. */
+function checkCompression({ model, name, state: { tree, config, log } }: Node): void {
+  if (tree.stalled || tree.maxMergeBytes < Infinity) return;
   for (const { level, table } of allTables(tree.version)) {
-    if (level < LAST || tree.damaged.has(table.number)) continue;
+    const codec = config.lsm.codecs[level];
+    const mayBeZstd = allows(log.level, "zstd_tables");
+    model.check(
+      "tables",
+      allows(model.level, "zstd_tables") || table.hasTriedZstd === undefined,
+      () => `${name} has used zstd for table ${table.number} at feature level ${model.level}`,
+    );
+    if (level === 0 || codec === "none" || tree.damaged.has(table.number)) continue;
+    const lacksZstd = codec === "zstd" && mayBeZstd && table.hasTriedZstd === undefined;
     model.check(
       "disk space",
-      table.summary?.isCompressible !== true,
-      () => `${name} leaves table ${table.number} uncompressed in the last level`,
+      table.summary?.isCompressible !== true && !lacksZstd,
+      () => `${name} leaves table ${table.number} without ${codec} in level ${level}`,
     );
   }
 }

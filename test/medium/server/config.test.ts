@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as assert from "uvu/assert";
-import { DEFAULT_LSM } from "../../../engine/storage/lsm/config.ts";
+import { DEFAULT_LSM, type LsmConfig } from "../../../engine/storage/lsm/config.ts";
 import { formatAddress, parseAddress } from "../../../runtime/network/address.ts";
 import { loadFile, parseConfig } from "../../../server/config/file.ts";
 import { READERS } from "../../../server/config/kinds.ts";
@@ -66,12 +66,13 @@ const settingsOf = (text: string): ReturnType<typeof tikvSettings> => {
   return tikvSettings({}, loaded.values, 1);
 };
 
+const lsmOf = (text: string): LsmConfig | undefined => {
+  const made = settingsOf(text);
+  const address = { host: "127.0.0.1", port: 1 };
+  return made.ok ? made.settings.store(address, address).storage.lsm : undefined;
+};
+
 test("the tree is kept as TiKV's names for it say, and as by default without them", () => {
-  const lsmOf = (text: string): object | undefined => {
-    const made = settingsOf(text);
-    const address = { host: "127.0.0.1", port: 1 };
-    return made.ok ? made.settings.store(address, address).storage.lsm : undefined;
-  };
   const small = '[rocksdb.defaultcf]\nwrite-buffer-size = "16MiB"\n';
   assert.equal(lsmOf(small), { ...DEFAULT_LSM, levelBytes: 64 << 20, debtBytes: 64 << 20 });
   const text = `
@@ -92,7 +93,7 @@ max-bytes-for-level-multiplier = 5
     table: { ...DEFAULT_LSM.table, blockBytes: 4096, filterBits: 0 },
     compactions: 2,
     bytesPerSecond: 10 << 20,
-    compressFrom: 2,
+    codecs: ["none", "none", "lz4", "lz4", "lz4", "lz4", "lz4"],
     tableBytes: 16 << 20,
     levelZeroTables: 8,
     levelBytes: 1 << 30,
@@ -164,9 +165,28 @@ test("a setting that would make a tree that cannot work is refused by its name",
   const prefix = "rocksdb.defaultcf.";
   assert.is(said('block-size = "2MiB"'), `${prefix}block-size must be from 1KiB to 1MiB`);
   assert.match(said("max-bytes-for-level-multiplier = 1"), `${prefix}max-bytes-for-level-mult`);
-  for (const codecs of ['["no"]', '["lz4","no","no","no","no","no","no"]', '["zstd"]']) {
+  for (const codecs of ['["no"]', '["lz5","no","no","no","no","no","no"]', '["zstd"]']) {
     assert.match(said(`compression-per-level = ${codecs}`), `${prefix}compression-per-level must`);
   }
+});
+
+test("each codec means what it says, and RocksDB's others select the nearest", () => {
+  const tikv = 'compression-per-level = ["no","no","lz4","lz4","lz4","zstd","zstd"]';
+  const last = (name: string): string => `bottommost-level-compression = "${name}"`;
+  for (const [text, codecs] of [
+    ["", "none none none zstd zstd zstd zstd"],
+    [last("lz4"), "none none none lz4 lz4 lz4 lz4"],
+    [last("disable"), "none none none none none none none"],
+    [last("no"), "none none none none none none none"],
+    [tikv, "none none lz4 lz4 lz4 zstd zstd"],
+    [`${tikv}\n${last("disable")}`, "none none lz4 lz4 lz4 zstd zstd"],
+    [`${tikv}\n${last("no")}`, "none none lz4 lz4 lz4 zstd none"],
+    [
+      'compression-per-level = ["lz4hc","no","snappy","zlib","bz2","no","no"]',
+      "lz4 none lz4 zstd zstd none none",
+    ],
+  ])
+    assert.is(lsmOf(`[rocksdb.defaultcf]\n${text}`)?.codecs.join(" "), codecs, text);
 });
 
 test("an unknown key is refused by its name and line", () => {

@@ -32,7 +32,7 @@ const root = fileURLToPath(new URL("../../../../", import.meta.url));
 const EXAMPLE = join(root, "examples", "job-queue");
 const CLI = "node_modules/rutile/dist/cli/main.js";
 const MAX_FILES = 600;
-const MAX_BYTES = 15e6;
+const MAX_BYTES = 16e6;
 const TSC = "node_modules/typescript/bin/tsc";
 
 const PACKAGES = [

@@ -51,8 +51,8 @@ const STORAGE: Rules<StorageConfig> = {
   lsm: {
     table: {
       blockBytes: "size",
+      zstdBlockBytes: "size",
       restartInterval: "size",
-      compression: "switch",
       filterBits: "switch",
       partitionBlocks: "size",
     },
@@ -63,8 +63,7 @@ const STORAGE: Rules<StorageConfig> = {
     compactions: "size",
     bytesPerSecond: "size or 0",
     debtBytes: "size",
-    compressFrom: "switch",
-    compressesLast: "switch",
+    codecs: "switch",
     manifestBytes: "size",
     smallMergeBytes: "size",
   },

@@ -162,7 +162,7 @@ test("a server that is restarted with other settings is still the same, and its 
   assert.is(config.region.raft.leaseMs, 1600);
   assert.is(config.region.raft.electionMs, 2000);
   assert.is(config.memtableBytes, 2000);
-  assert.is(config.storage.lsm.table.compression, "lz4");
+  assert.is(config.storage.lsm.codecs[0], "lz4");
 });
 
 test("whatever strikes can be told, written down and read again", async () => {

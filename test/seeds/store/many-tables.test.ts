@@ -34,7 +34,13 @@ function tablesOf(borders: readonly Key[], visited: Set<TableMeta>): readonly Pl
     const dataSize = UncompressedBytes(TABLE_BYTES);
     const summary = { ...times, dataSize, hasRawKeys: false, isCompressible: false };
     const keyAt = (end: string): string => `${encodeKey(Key(prefix + end))}${"\xff".repeat(8)}`;
-    const fields = { cf, size: TABLE_BYTES, entries: 100_000, summary };
+    const fields = {
+      cf,
+      size: TABLE_BYTES,
+      entries: 100_000,
+      summary,
+      hasTriedZstd: true,
+    } as const;
     const table = meta(FIRST_NUMBER + placed.length, keyAt("a"), keyAt("z"), fields);
     placed.push({ level, table: new Proxy(table, counting) });
   };

@@ -12,7 +12,7 @@ import type { LsmConfig } from "../config.ts";
 import type { Overlaps, Version } from "../types.ts";
 import { dataBytes, rangesMeet, totalBytes } from "../version.ts";
 import type { Leaving, Placed } from "../version.ts";
-import { needsCompression, optionsAt } from "../../table/compression.ts";
+import { needsCompression } from "../../table/compression.ts";
 
 /** Merges tables of several levels into one run, in the lowest of those levels or below it. */
 export interface Merge {
@@ -70,7 +70,7 @@ export const fits = (
 
 /** A table is rewritten for the last level if that drops tombstones, or compresses it. */
 export const mayMove = ({ config }: Picking, table: TableMeta, toLevel: number): boolean =>
-  toLevel < LAST || !(hasTombstones(table) || needsCompression(table, optionsAt(config, LAST)));
+  toLevel < LAST || !(hasTombstones(table) || needsCompression(table, config.codecs[LAST]!));
 
 /** The merge of one table. */
 export const rewriting = (

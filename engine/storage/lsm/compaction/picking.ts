@@ -10,7 +10,7 @@
  *    relative to the last. Then make room above unreadable tables (`unreadable.ts`).
  * 5. Purge a marked table (`purge.ts`).
  * 6. Take the tables of a sorted load from level 0 to the last level (`level-zero.ts`).
- * 7. Compress a table that has entered the last level uncompressed, as those of a snapshot may.
+ * 7. Compress a table that lacks the codec of its level, because it was moved there or is older.
  * 8. If the store is idle, merge the newest runs as far as they are small. A depth of two then also
  *    makes a small level 0 due.
  */
@@ -34,7 +34,7 @@ import { crosses, tablesIn } from "./excise.ts";
 import { tablesAt, sumAt } from "../version.ts";
 import type { Placed } from "../version.ts";
 import { deletedRanges, overlapsOf } from "./purge.ts";
-import { optionsAt } from "../../table/compression.ts";
+import { needsCompression } from "../../table/compression.ts";
 import {
   type Choice,
   fits,
@@ -112,12 +112,15 @@ function nextSortedLoad(picking: Picking): Choice | undefined {
 /** Starts only while nothing runs, for the same reason. */
 function nextCompression(picking: Picking): Merge | undefined {
   const { version, running, damaged, config } = picking;
-  if (running.length > 0 || optionsAt(config, LAST).compression === "none") return undefined;
-  for (const cf of COLUMN_FAMILIES) {
-    const table = sumAt(version, cf, LAST).compressible.find(
-      (one) => !damaged.has(one.number) && fits(picking, [one]),
-    );
-    if (table !== undefined) return rewriting(picking, table, LAST, LAST);
+  if (running.length > 0) return undefined;
+  for (let level = LAST; level > 0; level--) {
+    const codec = config.codecs[level]!;
+    for (const cf of codec === "none" ? [] : COLUMN_FAMILIES) {
+      const table = sumAt(version, cf, level).compressible.find(
+        (one) => needsCompression(one, codec) && !damaged.has(one.number) && fits(picking, [one]),
+      );
+      if (table !== undefined) return rewriting(picking, table, level, level);
+    }
   }
   return undefined;
 }

@@ -174,9 +174,8 @@ function compactionTask(job: CompactionJob, disk: DiskReader, host: JobHost): Ta
   const isPurged = purgeRule(job, disk);
   const isNeeded = tombstoneRule(bottom, rangeTombstones);
   const isOutdated = (table: TableMeta): boolean =>
-    table.summary === undefined
-      ? job.summarizes === true && host.summarizer !== undefined
-      : needsCompression(table, job.options);
+    (table.summary === undefined && job.summarizes === true && host.summarizer !== undefined) ||
+    needsCompression(table, job.options.compression);
   return {
     cf,
     inputs: inputsOf(runs, tables, job.covered),

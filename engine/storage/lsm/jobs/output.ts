@@ -10,6 +10,7 @@ import { type Crc32, crc32 } from "../../../base/checksum.ts";
 import type { KeyRange } from "../../../base/range.ts";
 import type { DiskOperation, DiskReader } from "../../disk.ts";
 import type { BlockEntries } from "../../table/block-entries.ts";
+import { fullBlockBytes } from "../../table/compression.ts";
 import { compareKeys, type EntryBytes, KeyBytes } from "../../table/entry-bytes.ts";
 import { tableFile } from "../../table/file.ts";
 import { TableWriter, WriterBuffers } from "../../table/writer.ts";
@@ -100,7 +101,8 @@ export class JobOutput {
     const { job } = this;
     // A table that is not written must have the same blocks when it is built alone.
     const copies = job.type !== "extract" || job.isUnwritten === undefined;
-    if (copies && block !== undefined && 2 * block.valuesEnd >= job.options.blockBytes) {
+    const blockBytes = this.writer?.blockBytes ?? fullBlockBytes(job.options);
+    if (copies && block !== undefined && 2 * block.valuesEnd >= blockBytes) {
       const writer = this.writerFor(entries, true);
       if (entries.endsBefore(this.nextCut)) return writer.addBlock(entries);
     }

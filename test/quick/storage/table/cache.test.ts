@@ -4,6 +4,7 @@ import { EMPTY_KEY, keyAfter } from "../../../../engine/base/bytes.ts";
 import type { Key } from "../../../../engine/base/bytes.ts";
 import { DEFAULT_LSM } from "../../../../engine/storage/lsm/config.ts";
 import { TableCache } from "../../../../engine/storage/table/cache.ts";
+import { optionsAt } from "../../../../engine/storage/table/compression.ts";
 import { tableFile, tableNumber } from "../../../../engine/storage/table/file.ts";
 import { ReadAhead } from "../../../../engine/storage/table/stream.ts";
 import type { TableMeta } from "../../../../engine/storage/table/types.ts";
@@ -75,7 +76,7 @@ test("hot blocks stay cached during a scan", () => {
 test("random gets evict blocks and not the partitions that find them", () => {
   const disk = new MemoryDisk();
   const entries = Array.from({ length: 4000 }, (_, i) => [idKey(i), new Uint8Array(200)] as const);
-  const options = { ...DEFAULT_LSM.table, blockBytes: 200, partitionBlocks: 100 };
+  const options = { ...optionsAt(DEFAULT_LSM, 0), blockBytes: 200, partitionBlocks: 100 };
   const meta = build(disk, 1, { cf: "default", entries, rangeTombstones: [] }, options);
   const cache = new TableCache(disk, 170_000);
   const getAll = (): void => {

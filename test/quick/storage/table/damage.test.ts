@@ -5,7 +5,12 @@ import { EMPTY_KEY, Key, keyAfter, keyToBytes } from "../../../../engine/base/by
 import { TableCache } from "../../../../engine/storage/table/cache.ts";
 import { tableFile } from "../../../../engine/storage/table/file.ts";
 import { TOMBSTONE } from "../../../../engine/storage/table/types.ts";
-import type { Entry, TableDamage, TableMeta } from "../../../../engine/storage/table/types.ts";
+import type {
+  Entry,
+  TableDamage,
+  TableMeta,
+  TableOptions,
+} from "../../../../engine/storage/table/types.ts";
 import { verifyTable } from "../../../../engine/storage/table/verify.ts";
 import { suite } from "../../../harness.ts";
 import { MemoryDisk, OPTIONS, build } from "../../../rig/storage/table/tables.ts";
@@ -27,9 +32,13 @@ const CONTENT: Content = {
 };
 const SMALL = { ...OPTIONS, blockBytes: 128, compression: "lz4" } as const;
 
-function intact(): { disk: MemoryDisk; meta: TableMeta; bytes: Uint8Array } {
+function intact(options: TableOptions = SMALL): {
+  disk: MemoryDisk;
+  meta: TableMeta;
+  bytes: Uint8Array;
+} {
   const disk = new MemoryDisk();
-  const meta = build(disk, NUMBER, CONTENT, SMALL);
+  const meta = build(disk, NUMBER, CONTENT, options);
   return { disk, meta, bytes: disk.files.get(FILE)! };
 }
 
@@ -68,12 +77,13 @@ function readAll(disk: MemoryDisk, meta: TableMeta): readonly TableDamage[] {
   return damage;
 }
 
-test("every changed byte of a table is found, and no read answers wrongly", () => {
-  const { disk, meta, bytes } = intact();
+function changeEveryByte(options: TableOptions, version: number): void {
+  const { disk, meta, bytes } = intact(options);
+  assert.is(bytes.at(-1), version);
   assert.equal(verifyTable(disk, meta), []);
   assert.equal(readAll(disk, meta), []);
   for (let i = 0; i < bytes.length; i++) {
-    for (const flip of [0x01, 0x80, 0xff]) {
+    for (const flip of [0x01, 0x02, 0x80, 0xff]) {
       const changed = bytes.slice();
       changed[i]! ^= flip;
       disk.files.set(FILE, changed);
@@ -86,6 +96,11 @@ test("every changed byte of a table is found, and no read answers wrongly", () =
       assert.equal(met, found, `reads meet what the proof finds, byte ${i}`);
     }
   }
+}
+
+test("every changed byte of a table is found, and no read answers wrongly", () => {
+  changeEveryByte(SMALL, 1);
+  changeEveryByte({ ...SMALL, compression: "zstd" }, 3);
 });
 
 test("a corrupt data block is reported with exactly its key range", () => {

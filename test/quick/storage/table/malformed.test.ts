@@ -56,7 +56,7 @@ function sealed(disk: MemoryDisk, table: Table): TableMeta {
   let end = 0;
   for (const chunk of [table.block, table.index, table.properties]) {
     const bytes = Uint8Array.of(...chunk, 0, 0, 0, 0, 0);
-    seal(bytes, 0, chunk.length, false, tableSeed(1), end);
+    seal(bytes, 0, chunk.length, "none", tableSeed(1), end);
     chunks.push(bytes);
     end += chunk.length + 5;
   }

@@ -68,7 +68,7 @@ const large = (prefix: string): Content => ({
 });
 
 test("a cut inside a large block costs that block and the later ones", () => {
-  for (const compression of ["none", "lz4"] as const) {
+  for (const compression of ["none", "lz4", "zstd"] as const) {
     const disk = new MemoryDisk();
     const meta = build(disk, 7, large("a"), { ...OPTIONS, compression });
     const bytes = disk.files.get(FILE)!;

@@ -6,6 +6,7 @@ import { TableCache } from "../../../../engine/storage/table/cache.ts";
 import { Copies } from "../../../../engine/storage/table/copies.ts";
 import { Spares, roomOf } from "../../../../engine/storage/table/spares.ts";
 import { generator } from "../../../rig/disk/random.ts";
+import { optionsAt } from "../../../../engine/storage/table/compression.ts";
 import { suite } from "../../../harness.ts";
 import { MemoryDisk, build } from "../../../rig/storage/table/tables.ts";
 
@@ -38,6 +39,10 @@ test("returned buffers are reused, up to one megabyte", () => {
   const again = Array.from({ length: 500 }, () => spares.take(4100));
   const reused = again.filter((array) => all.includes(array)).length;
   assert.is(reused, Math.floor((1 << 20) / roomOf(4200)));
+  for (const array of again) spares.give(array);
+  const other = spares.take(9000);
+  spares.give(other);
+  assert.is(spares.take(9000), other, "a full pool makes room for another size");
 });
 
 test("random gets through a full cache reuse the buffers of evicted blocks", async () => {
@@ -45,7 +50,12 @@ test("random gets through a full cache reuse the buffers of evicted blocks", asy
   const entries = Array.from({ length: ROWS }, (_, i) => [idKey(i), new Uint8Array(1000)] as const);
   const reuses = fc.property(fc.integer({ min: 10, max: 75 }), fc.nat(), (percent, seed) => {
     const disk = new MemoryDisk();
-    const meta = build(disk, 1, { cf: "default", entries, rangeTombstones: [] }, DEFAULT_LSM.table);
+    const meta = build(
+      disk,
+      1,
+      { cf: "default", entries, rangeTombstones: [] },
+      optionsAt(DEFAULT_LSM, 0),
+    );
     const buffers = new Set<Uint8Array>();
     const readInto = disk.readInto.bind(disk);
     disk.readInto = (file, offset, length, into) => {

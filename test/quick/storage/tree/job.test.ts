@@ -20,7 +20,7 @@ import { endOf } from "../../../../engine/storage/lsm/version.ts";
 import { SimulatedDisk } from "../../../../sim/disk/disk.ts";
 import { suite } from "../../../harness.ts";
 import { bytes } from "../../../rig/storage/records.ts";
-import { SMALL } from "../../../rig/storage/tree/rig.ts";
+import { PLAIN } from "../../../rig/storage/tree/rig.ts";
 
 const test = suite("jobs of the tree");
 
@@ -52,7 +52,7 @@ const anySource: fc.Arbitrary<Source> = fc
 /** Writes a source as one table. */
 function tableOf(disk: SimulatedDisk, number: number, source: Source): TableMeta | undefined {
   if (source.entries.size + source.rangeTombstones.length === 0) return undefined;
-  const writer = new TableWriter(number, "default", SMALL.table);
+  const writer = new TableWriter(number, "default", PLAIN);
   for (const [place, entry] of [...source.entries].sort(([a], [b]) => a - b)) {
     writer.add(keyOf(place), entry);
   }
@@ -95,7 +95,7 @@ const compaction = (
   type: "compaction",
   firstNumber: 100,
   numbers: 20,
-  options: SMALL.table,
+  options: PLAIN,
   tableBytes: 300,
   sliceBytes: 200,
   bytesPerSecond: 0,

@@ -4,15 +4,22 @@ import { EMPTY_KEY, Key } from "../../../../engine/base/bytes.ts";
 import { crosses } from "../../../../engine/storage/lsm/compaction/excise.ts";
 import type { CompactionJob, Job, JobResult } from "../../../../engine/storage/lsm/types.ts";
 import { TableCache } from "../../../../engine/storage/table/cache.ts";
+import { DEFAULT_LSM } from "../../../../engine/storage/lsm/config.ts";
+import { needsCompression, optionsAt } from "../../../../engine/storage/table/compression.ts";
 import { tableFile } from "../../../../engine/storage/table/file.ts";
-import { type Entry, type TableMeta, TOMBSTONE } from "../../../../engine/storage/table/types.ts";
+import {
+  type Codec,
+  type Entry,
+  type TableMeta,
+  TOMBSTONE,
+} from "../../../../engine/storage/table/types.ts";
 import { verifyTable } from "../../../../engine/storage/table/verify.ts";
 import { TableWriter } from "../../../../engine/storage/table/writer.ts";
 import { runStoreJob } from "../../../../engine/store/disk/jobs.ts";
 import { SimulatedDisk } from "../../../../sim/disk/disk.ts";
 import { generator } from "../../../rig/disk/random.ts";
 import { suite } from "../../../harness.ts";
-import { SMALL } from "../../../rig/storage/tree/rig.ts";
+import { PLAIN, SMALL } from "../../../rig/storage/tree/rig.ts";
 import { UncompressedBytes } from "../../../../engine/base/sizes.ts";
 import { LAST } from "../../../../engine/storage/lsm/compaction/tiering.ts";
 import { nextCompaction } from "../../../../engine/storage/lsm/compaction/picking.ts";
@@ -33,8 +40,8 @@ class Tables {
   readonly disk = new SimulatedDisk();
   #number = 0;
 
-  write(entries: readonly (readonly [number, Entry])[], compression = "none"): TableMeta {
-    const options = { ...SMALL.table, compression, partitionBlocks: 3 } as typeof SMALL.table;
+  write(entries: readonly (readonly [number, Entry])[], compression: Codec = "none"): TableMeta {
+    const options = { ...SMALL.table, compression, partitionBlocks: 3 };
     const writer = new TableWriter(++this.#number, "default", options);
     for (const [place, entry] of entries) writer.add(keyOf(place), entry);
     const { chunks, meta } = writer.finish();
@@ -72,7 +79,7 @@ class Tables {
 const COMMON = {
   firstNumber: 100,
   numbers: 200,
-  options: SMALL.table,
+  options: PLAIN,
   tableBytes: 1200,
   sliceBytes: 300,
   bytesPerSecond: 0,
@@ -92,6 +99,8 @@ const compaction = (runs: CompactionJob["runs"], changes: Partial<CompactionJob>
   ...changes,
 });
 
+const anyCodec = fc.constantFrom<Codec>("none", "lz4", "zstd");
+
 /** Runs of up to three tables. Dense stretches leave whole blocks and tables without overlap. */
 const anyRuns = fc.array(
   fc.array(
@@ -101,7 +110,7 @@ const anyRuns = fc.array(
       step: fc.constantFrom(1, 1, 9),
       length: fc.constantFrom(0, 5, 30, 250),
       deletes: fc.constantFrom(Infinity, Infinity, 4),
-      compression: fc.constantFrom("none", "lz4"),
+      compression: anyCodec,
     }),
     { minLength: 1, maxLength: 3 },
   ),
@@ -122,6 +131,8 @@ function written(tables: Tables, runs: typeof anyRuns extends fc.Arbitrary<infer
   });
 }
 
+const anyOptions = fc.record({ compression: anyCodec, lastCompression: anyCodec });
+
 const anyRange = fc
   .tuple(fc.nat(150), fc.integer({ min: 1, max: 150 }))
   .map(([from, count]) => ({ start: keyOf(from), end: keyOf(from + count) }));
@@ -129,10 +140,10 @@ const anyRange = fc
 test("kept tables and copied blocks give the merge of the runs, and cross no exact cut", async () => {
   let kept = 0;
   await fc.assert(
-    fc.property(anyRuns, anyRange, fc.boolean(), fc.boolean(), (drawn, range, bottom, isLz4) => {
+    fc.property(anyRuns, anyRange, fc.boolean(), anyOptions, (drawn, range, bottom, codecs) => {
       const tables = new Tables();
       const runs = written(tables, drawn);
-      const options = { ...SMALL.table, compression: isLz4 ? "lz4" : "none" } as const;
+      const options = { ...SMALL.table, ...codecs };
       const exactCuts = [range.start, range.end];
       const output = tables.run(compaction(runs, { bottom, options, exactCuts })).tables;
       assert.equal(tables.values(output), tables.values(runs.flat()));
@@ -177,14 +188,43 @@ test("a table between the keys of a newer run is neither read nor written", () =
   assert.is(result.readBytes, newer.size);
 });
 
-test("blocks without a newer key are copied, and stay compressed", () => {
-  const tables = new Tables();
-  const entries = places(0, 100).map((place) => [place, valueOf(1, 200)] as const);
-  const [old, newer] = [tables.write(entries, "lz4"), tables.write([[50, valueOf(0, 200)]])];
-  const changes = { tableBytes: 1 << 20, summarizes: true };
-  const [output] = tables.run(compaction([[newer], [old]], changes)).tables;
-  assert.ok(output!.size < old.size + 200, `${output!.size} bytes for ${old.size}`);
-  assert.ok(output!.summary!.dataSize > 100 * 200);
+for (const codec of ["lz4", "zstd"] as const) {
+  test(`blocks of ${codec} without a newer key are copied, unless no level has that codec`, () => {
+    const tables = new Tables();
+    const entries = places(0, 100).map((place) => [place, valueOf(1, 200)] as const);
+    const [old, newer] = [tables.write(entries, codec), tables.write([[50, valueOf(0, 200)]])];
+    const merged = (lastCompression: Codec, firstNumber: number): TableMeta => {
+      const options = { ...PLAIN, lastCompression };
+      const changes = { tableBytes: 1 << 20, summarizes: true, options, firstNumber };
+      return tables.run(compaction([[newer], [old]], changes)).tables[0]!;
+    };
+    const output = merged(codec, 100);
+    assert.ok(output.size < old.size + 700, `${output.size} bytes for ${old.size}`);
+    assert.ok(output.summary!.dataSize > 100 * 200);
+    assert.ok(merged("none", 300).size > 100 * 200);
+  });
+}
+
+test("an older table is rewritten once for zstd, which also shrinks what LZ4 cannot", () => {
+  const random = generator(3);
+  const sizes = [10, 256].map((symbols) => {
+    const value = (): Uint8Array => Uint8Array.from({ length: 500 }, () => symbols * random());
+    const tables = new Tables();
+    const old = tables.write(
+      places(0, 200).map((place) => [place, value()]),
+      "lz4",
+    );
+    const options = optionsAt(DEFAULT_LSM, LAST);
+    const changes = { tableBytes: 1 << 17, summarizes: true, options };
+    const output = tables.run(compaction([[old]], changes)).tables;
+    assert.equal(tables.values(output), tables.values([old]));
+    assert.equal(
+      [old, ...output].map((table) => needsCompression(table, "zstd")),
+      [true, false],
+    );
+    return output[0]!.size / (200 * 500);
+  });
+  assert.ok(sizes[0]! < 0.5 && sizes[1]! > 1, sizes.join());
 });
 
 test("a table is marked for compression only if its blocks shrink", () => {
@@ -208,16 +248,20 @@ test("text is marked and compressed, whatever the size of its values and what li
     fc.array(large, { minLength: 1, maxLength: 10 }),
     fc.array(medium, { minLength: 3, maxLength: 10 }),
   );
-  const shrinks = fc.property(contents, (texts) => {
+  const shrinks = fc.property(contents, fc.constantFrom("lz4", "zstd"), (texts, compression) => {
     const values = texts.flatMap(([size, gap]) => [
       ...places(0, gap).map(() => noise),
       valueOf(1, size),
     ]);
     const tables = new Tables();
-    const changes = { tableBytes: 1 << 23, summarizes: true };
+    const changes = {
+      tableBytes: 1 << 23,
+      summarizes: true,
+      options: { ...PLAIN, lastCompression: compression },
+    };
     const plain = tables.run(compaction([[tables.write([...values.entries()])]], changes)).tables;
     assert.ok(plain[0]!.summary!.isCompressible);
-    const options = { ...SMALL.table, compression: "lz4" } as const;
+    const options = { ...SMALL.table, compression };
     const job = compaction([plain], { ...changes, options, firstNumber: 300 });
     const { size, summary } = tables.run(job).tables[0]!;
     assert.ok(size < plain[0]!.size / 3, `${size} bytes for ${plain[0]!.size}`);
@@ -244,7 +288,7 @@ test("a compressible table is rewritten for the last level, wherever it has ente
     if (picked?.type !== "merge") throw new Error(`the table of level ${level} is not rewritten`);
     assert.equal([picked.runs, picked.toLevel], [[[table]], LAST]);
     const obstacles: readonly Partial<Picking>[] = [
-      { config: { ...SMALL, compressFrom: LAST + 1 } },
+      { config: { ...SMALL, codecs: SMALL.codecs.map(() => "none") } },
       { damaged: new Set([1]) },
       { maxMergeBytes: 1000 },
       { running: [picked] },

@@ -22,7 +22,7 @@ import { meta } from "../../../rig/storage/records.ts";
 const test = suite("compactions in proportion");
 
 const MIB = 1 << 20;
-const CONFIG = { ...DEFAULT_LSM, levelBytes: 512 * MIB, compressFrom: 6 };
+const CONFIG = { ...DEFAULT_LSM, levelBytes: 512 * MIB };
 const NO_VERSIONS = { oldestTs: NEVER, newestTs: 0n, garbageTs: NEVER, expiresAtMs: 0 };
 
 /** For each key, the number of the flush that wrote it. */
@@ -78,7 +78,11 @@ class Tree {
       isCompressible,
     };
     const [first, last] = [Math.min(...content.keys()), Math.max(...content.keys())];
-    return meta(this.#contents.push(content) - 1, nameOf(first), nameOf(last), { size, summary });
+    return meta(this.#contents.push(content) - 1, nameOf(first), nameOf(last), {
+      size,
+      summary,
+      hasTriedZstd: true,
+    });
   }
 
   /** After each edit, reads find the newest entries, and the indexes agree with the levels. */
@@ -97,7 +101,7 @@ class Tree {
       );
       assert.equal(
         compressible,
-        run.filter((one) => level === 6 && one.summary!.isCompressible),
+        run.filter((one) => level > 0 && one.summary!.isCompressible),
       );
       assert.equal(
         idMap.values(byNumber),

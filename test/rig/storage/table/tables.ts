@@ -120,7 +120,8 @@ export const anyContent: fc.Arbitrary<Content> = fc
 export const anyOptions: fc.Arbitrary<TableOptions> = fc.record({
   blockBytes: fc.constantFrom(1, 64, 256, 4096),
   restartInterval: fc.constantFrom(1, 2, 4, 16),
-  compression: fc.constantFrom("none", "lz4"),
+  compression: fc.constantFrom("none", "lz4", "zstd"),
+  zstdBlockBytes: fc.constantFrom(undefined, 1000),
   filterBits: fc.constantFrom(0, 1, 10),
   partitionBlocks: fc.constantFrom(undefined, 1, 3),
 });

@@ -19,6 +19,7 @@ import type {
   StorageInput,
 } from "../../../../engine/storage/types.ts";
 import type { Random } from "../../../../sim/disk/content.ts";
+import type { TableOptions } from "../../../../engine/storage/table/types.ts";
 import { SimulatedDisk } from "../../../../sim/disk/disk.ts";
 import type { Crash } from "../../../../sim/disk/disk.ts";
 import type { Track } from "../../../../sim/disk/tracks.ts";
@@ -27,16 +28,18 @@ import { IDENTITY } from "../rig.ts";
 /** The sizes are so small that a few entries fill a level. */
 export const SMALL: LsmConfig = {
   ...DEFAULT_LSM,
-  table: { blockBytes: 120, restartInterval: 4, compression: "none", filterBits: 10 },
+  table: { blockBytes: 120, zstdBlockBytes: 480, restartInterval: 4, filterBits: 10 },
   tableBytes: 600,
   levelZeroTables: 2,
   levelBytes: 1500,
   levelGrowth: 3,
   compactions: 2,
   bytesPerSecond: 0,
-  compressFrom: 2,
+  codecs: ["none", "none", "lz4", "lz4", "lz4", "lz4", "lz4"],
   manifestBytes: 700,
 };
+
+export const PLAIN: TableOptions = { ...SMALL.table, compression: "none" };
 
 export const SMALL_STORE: StorageConfig = { segmentBytes: 1500, sliceBytes: 400, lsm: SMALL };
 
