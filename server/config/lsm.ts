@@ -54,5 +54,5 @@ function codecsOf(file: TikvFile, defaults: readonly Codec[]): readonly Codec[] 
   if (names === undefined)
     return defaults.map((codec) => (codec === "none" ? codec : (last ?? "none")));
   const codecs = names.map((name) => CODECS.get(name)!);
-  return last === undefined ? codecs : codecs.with(-1, last);
+  return last === undefined ? codecs : codecs.with(LEVELS - 1, last);
 }

@@ -135,7 +135,7 @@ export const ENGINE_SETTINGS = {
   },
   "rocksdb.defaultcf.compression-per-level": {
     kind: "texts",
-    defaultText: "`no` for three levels, and then the last level's codec",
+    defaultText: "none in levels 0 to 2, then the last level's codec",
     meaning: [
       "seven values `no`, `lz4` or `zstd`. `snappy` and `lz4hc` select LZ4, and `zlib` and `bz2`",
       "zstd. Level 0 is compressed on the store's own thread",

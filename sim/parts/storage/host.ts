@@ -65,7 +65,7 @@ export abstract class Host {
     if (!opened.ok) return model.fail("recovery", `${this.name}: ${opened.file}: ${opened.detail}`);
     const [damage] = opened.recovered.damage;
     model.check("tables", !damage, () => `${this.name}: ${damage?.file}: ${damage?.detail}`);
-    this.tables = new TableCache(disk, model.oneIn(6) ? model.oneOf(0, 4000) : 1 << 20);
+    this.tables = new TableCache(disk, model.oneIn(6) ? model.oneOf(0, 4000) : model.cacheBytes);
     this.state = withLevel(opened.state, between(model.random, OLDEST_LEVEL, LATEST_LEVEL));
     model.level = Math.max(model.level, this.state.log.level);
     this.#take(opened.effects);

@@ -62,10 +62,13 @@ export class Model {
   level: number = 0;
   /** Bytes that are added to some keys. A hundred times as many are added to a few values. */
   readonly padding: number;
+  /** The usual size of a node's cache. One that is full cuts blocks into parts. */
+  readonly cacheBytes: number;
 
   constructor(world: World, keyCount: number) {
     this.world = world;
     this.padding = partSetting(world, "padding", 0, [0, 0, 170]);
+    this.cacheBytes = partSetting(world, "partCacheBytes", 1 << 20, [12_000, 30_000]);
     // Some keys are prefixes of others, and some end near the end of a memcomparable group.
     const suffixes = ["", "\0", `long key${"-".repeat(this.padding)}`, "\xff"];
     this.regions = [1, 2, 3].map((number): Region => {

@@ -17,7 +17,8 @@ const TABLE_BYTES = 4096;
 class Stores extends RunningCluster {
   constructor(count: number) {
     const { storage } = testConfig(1);
-    const lsm = { ...DEFAULT_LSM, tableBytes: TABLE_BYTES };
+    const table = { ...DEFAULT_LSM.table, zstdBlockBytes: TABLE_BYTES };
+    const lsm = { ...DEFAULT_LSM, table, tableBytes: TABLE_BYTES };
     super(count, { storage: { ...storage, lsm } });
   }
 

@@ -54,7 +54,7 @@ const stepsOf = (store: string): readonly (readonly [line: string, expected: Reg
   [`store status ${store}`, /^0 .*"trouble": null/s],
   [`store label ${store} zone=a host=b`, /^0 /],
   [`store label ${store} host=`, /^0 /],
-  ["stores", / zone=a\n$/],
+  ["stores", / zone=a +[\d.]+ (bytes|KiB)\n$/],
   ["config set location-labels zones,host", /^0 warning: .* zones; did you mean zone\?\nlocation/],
   ["config set location-labels zone", /^0 location/],
   [`store weight ${store} 2 0.5`, /^0 /],

@@ -1,5 +1,11 @@
 /** Bugs in work on whole tables: ingestion, excision, compaction and summaries. */
-import type { PlantedBug } from "./bug.ts";
+import { bugsWith, type PlantedBug } from "./bug.ts";
+
+const compressionBug = bugsWith({
+  source: "docs/design/storage.md#compression",
+  tier: 1,
+  scenarios: ["mvcc-storage"],
+});
 
 export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
   {
@@ -265,4 +271,20 @@ export const WHOLE_TABLE_BUGS: readonly PlantedBug[] = [
     ],
     scenarios: ["rare-sequences"],
   },
+  compressionBug("G37", "a table of an older release is never rewritten with zstd", {
+    file: "engine/storage/table/compression.ts",
+    find: '(codec === "zstd" && !hasTriedZstd)',
+    replace: '(codec === "zstd" && hasTriedZstd === true && summary === undefined)',
+  }),
+  compressionBug("G38", "a store writes zstd below feature level 14", {
+    file: "engine/storage/lsm-scheduler/work.ts",
+    find: 'allows(log.level, "zstd_tables")',
+    replace: 'allows(log.level, "etcd")',
+    scenarios: ["rolling-upgrade"],
+  }),
+  compressionBug("G39", "a part of a block answers the lookup of a key before it", {
+    file: "engine/storage/table/block-parts.ts",
+    find: "key > after)",
+    replace: "key !== after)",
+  }),
 ];
