@@ -106,6 +106,7 @@ export type { Priority };
 export type { Bytes } from "./core/bytes.ts";
 export type { ReplicaOptions } from "./core/routing/reading.ts";
 
+/** Options of `connectRaw` and `connectTxn`. */
 export interface ConnectOptions {
   /** The keyspace to use in a cluster with API version 2. Every such cluster has `DEFAULT`. */
   readonly keyspace?: string | undefined;
@@ -113,6 +114,7 @@ export interface ConnectOptions {
   readonly priority?: Priority | undefined;
   /** Receives the client's events, for debugging. */
   readonly log?: ((event: ClientEvent) => void) | undefined;
+  /** Counts what the client does. */
   readonly metrics?: ClientMetrics | undefined;
   /**
    * Encrypts all connections, also those to stores. Endpoints with `https://` turn TLS on too. A
@@ -121,6 +123,7 @@ export interface ConnectOptions {
   readonly tls?: TlsOptions | (() => TlsOptions) | undefined;
 }
 
+/** A client and the connections it holds. */
 export interface Connected<Client> {
   /** Any number of callers may use it at once. */
   readonly client: Client;

@@ -57,6 +57,7 @@ export function collection<
 
 /** Typed records with indexes. Made by `collection`. */
 export class Collection<Key, Value, Input = Value, Indexes = {}> extends SubspaceReads<Key, Value> {
+  /** The declared indexes. */
   readonly indexes: { readonly [Name in keyof Indexes]: Index<Indexes[Name], Key, Value> };
   readonly #declaration: Declaration;
 

@@ -6,6 +6,7 @@ export type KeyTypes = readonly (keyof KeyPartTypes)[];
 
 /** An index with at most one entry for a record. */
 export interface IndexOptions<Types extends KeyTypes, Value, Key = any> {
+  /** The types of the indexed elements. */
   readonly key: Types;
   /**
    * The elements for a stored value and its key, or undefined to leave the record out. It must be
@@ -18,6 +19,7 @@ export interface IndexOptions<Types extends KeyTypes, Value, Key = any> {
   readonly staged?: boolean | undefined;
 }
 
+/** Another name of `IndexOptions`. */
 export type KeyedIndexOptions<Types extends KeyTypes, Value, Key = any> = IndexOptions<
   Types,
   Value,
@@ -26,6 +28,7 @@ export type KeyedIndexOptions<Types extends KeyTypes, Value, Key = any> = IndexO
 
 /** An index with any number of entries for a record, such as one for each tag. */
 export interface EachIndexOptions<Types extends KeyTypes, Value, Key = any> {
+  /** The types of the indexed elements. */
   readonly key: Types;
   /**
    * The elements of each entry for a stored value and its key. Repeats count once, and a record may

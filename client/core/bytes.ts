@@ -101,7 +101,9 @@ function given(bytes: Uint8Array): Uint8Array {
   return misuse("a key or value", "a string or a Uint8Array", bytes);
 }
 
+/** A key and its value, as reads give them. */
 export interface KeyValue {
+  /** The bytes of the key. */
   readonly key: Bytes;
   /** Empty in a scan with `keysOnly`. */
   readonly value: Bytes;

@@ -31,6 +31,7 @@ export type CommitOutcome =
   | { readonly committed: true; readonly commitTs: Timestamp }
   | { readonly committed: false; readonly commitTs?: undefined };
 
+/** The options of `ClientError.outcome`. */
 export interface OutcomeOptions {
   /** The time for all attempts together. Default: 20,000. */
   readonly timeoutMs?: number | undefined;
@@ -40,6 +41,7 @@ export interface OutcomeOptions {
 
 /** Every failed operation rejects with an error of this class. */
 export class ClientError extends Error {
+  /** The kind of failure. The message has the details. */
   readonly reason: FailureReason;
   /** The key that caused `exists`, `conflict` or `deadlock`, where a single one did. */
   readonly key: Uint8Array | undefined;

@@ -65,4 +65,5 @@ export type ClientEvent =
   /** Background work has failed. Other clients resolve the locks that remain. */
   | { readonly message: "heartbeat failed" | "clean-up failed"; readonly because: string };
 
+/** How a transaction was committed in the end. */
 export type CommitMode = "one phase" | "asynchronous" | "two phases";

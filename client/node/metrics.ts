@@ -41,6 +41,7 @@ export class ClientMetrics {
     );
   }
 
+  /** Counts the event. */
   take(event: ClientEvent): void {
     switch (event.message) {
       case "back off":

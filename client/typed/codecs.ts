@@ -11,7 +11,9 @@ import { withHeader } from "./version-header.ts";
 
 /** Converts values of one type. An error of either function becomes `misuse` with the key. */
 export interface Codec<Value, Input = Value> {
+  /** The bytes to store. */
   readonly encode: (value: Input) => Uint8Array;
+  /** The value of stored bytes. */
   readonly decode: (bytes: Uint8Array) => Value;
 }
 
@@ -19,6 +21,7 @@ export interface Codec<Value, Input = Value> {
 export interface Codecs {
   /** UTF-8. */
   readonly text: Codec<string>;
+  /** The bytes as they are. */
   readonly bytes: Codec<Uint8Array>;
   /** An empty value, for an index whose keys hold everything. */
   readonly none: Codec<undefined>;

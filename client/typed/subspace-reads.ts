@@ -32,6 +32,7 @@ import type {
 import type { SubspaceValues } from "./subspace-values.ts";
 import { afterTuple, type KeyPrefix, type TupleFormat } from "./tuple.ts";
 
+/** The reads of a `Subspace` or a `Collection`. */
 export class SubspaceReads<Key, Value> {
   readonly #format: TupleFormat;
   readonly #values: SubspaceValues<Value, any>;
@@ -63,6 +64,7 @@ export class SubspaceReads<Key, Value> {
     return this.#format.unpackKey(keyFromBytes(bytes)) as Key | undefined;
   }
 
+  /** The value, or undefined if there is none. */
   async get(
     from: Transaction | Snapshot | TxnClient,
     key: Key,
@@ -93,6 +95,7 @@ export class SubspaceReads<Key, Value> {
     return found && { ...found, value };
   }
 
+  /** Whether the key exists. */
   async has(
     from: Transaction | Snapshot | TxnClient,
     key: Key,

@@ -5,6 +5,7 @@ import type { RetryOptions } from "../core/txn/txn-client.ts";
 import type { StandardSchema } from "./schema.ts";
 import type { KeyPrefix } from "./tuple.ts";
 
+/** What a subspace declares beside `key` and `value`. */
 export interface SubspaceOptions {
   /** The schema of stored values, if the subspace has a version or `value` transforms its input. */
   readonly output?: StandardSchema | undefined;
@@ -27,12 +28,14 @@ export interface SubspaceRange<Key> {
   readonly end?: KeyPrefix<Key> | undefined;
 }
 
+/** The options of a scan, with typed bounds. */
 export interface SubspaceScanOptions<Key>
   extends SubspaceRange<Key>, Omit<ScanOptions, "prefix" | "start" | "end" | "after" | "keysOnly"> {
   /** Continues after all keys that begin with it, in the direction of the scan. */
   readonly after?: KeyPrefix<Key> | undefined;
 }
 
+/** The options of `page`. */
 export interface PageOptions<Key> extends Omit<SubspaceScanOptions<Key>, "after" | "limit"> {
   /** The most entries of the page, from 1 to 10,000. Default: 100. */
   readonly limit?: number | undefined;
@@ -40,25 +43,32 @@ export interface PageOptions<Key> extends Omit<SubspaceScanOptions<Key>, "after"
   readonly cursor?: string | null | undefined;
 }
 
+/** The result of `page`. */
 export interface Page<Key, Value> {
+  /** In the order of the scan. */
   readonly entries: Entry<Key, Value>[];
   /** The `cursor` of the next page, as text for a URL. Undefined on the last page. */
   readonly next: string | undefined;
 }
 
+/** The options of a watch, with typed bounds. */
 export interface SubspaceWatchOptions<Key>
   extends SubspaceRange<Key>, Omit<WatchOptions, "prefix" | "start" | "end"> {}
 
+/** The options of `deleteRange`, with typed bounds. */
 export interface SubspaceClearOptions<Key> extends SubspaceRange<Key>, RetryOptions {}
 
+/** A key of a subspace and its value. */
 export interface Entry<Key, Value> {
   /** The key, without the subspace's prefix. */
   readonly key: Key;
+  /** Decoded. */
   readonly value: Value;
   /** When the value expires, in Unix milliseconds, if it does. */
   readonly expiresAtMs?: number;
 }
 
+/** What a transaction did to one key of a subspace. */
 export interface SubspaceChange<Key, Value> {
   /** The key, without the subspace's prefix. */
   readonly key: Key;

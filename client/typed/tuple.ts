@@ -31,6 +31,7 @@ export interface KeyPartTypes {
   readonly bytes: Uint8Array;
 }
 
+/** One element of a key. */
 export type KeyPart = KeyPartTypes[keyof KeyPartTypes];
 
 /** The key with these element types: `readonly [string, number]` for `["string", "integer"]`. */

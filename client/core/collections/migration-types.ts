@@ -1,6 +1,7 @@
 /** The options, plans and progress of `migrate`. */
 import type { MaintenanceOptions } from "./types.ts";
 
+/** The options of `migrate`. */
 export interface MigrateOptions extends MaintenanceOptions {
   /** Only makes the plans. */
   readonly dryRun?: boolean | undefined;
@@ -24,10 +25,13 @@ export interface MigrateOptions extends MaintenanceOptions {
 export interface MigrationPlan {
   /** Names the collection in messages. */
   readonly collection: string;
+  /** The declared version. */
   readonly version: number;
+  /** The number of all records. */
   readonly records: number;
   /** The records that are stored in an earlier version. `repairOnly` counts none. */
   readonly oldRecords: number;
+  /** Whether the old records are rewritten. */
   readonly rewrites: boolean;
   /** The declared indexes, and then those that are only stored. */
   readonly indexes: readonly IndexPlan[];
@@ -41,7 +45,9 @@ export interface MigrationPlan {
   readonly duplicates: readonly string[];
 }
 
+/** One index of a `MigrationPlan`. */
 export interface IndexPlan {
+  /** The name of the index. */
   readonly name: string;
   /**
    * An index is `outdated` if only an earlier version of the collection has built it, and `changed`
@@ -62,11 +68,15 @@ export interface IndexPlan {
   readonly action: "none" | "build" | "repair" | "drop" | "rebuild";
 }
 
+/** How far one step of `migrate` has come. */
 export interface MigrationProgress {
+  /** As in the plan. */
   readonly collection: string;
+  /** What is being done. */
   readonly step: "plan" | "drop" | "build" | "repair" | "rewrite";
   /** The name of the index, if the step concerns one. */
   readonly index?: string;
+  /** The records that the step has done. */
   readonly done: number;
   /** The number of records that the step must do, if that is known. */
   readonly total: number | undefined;

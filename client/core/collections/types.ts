@@ -10,12 +10,14 @@ export interface MaintenanceOptions extends ReadOptions {
   readonly separate?: boolean | undefined;
 }
 
+/** The options of `build`. */
 export interface BuildOptions extends MaintenanceOptions {
   /** Called after each batch. `total` is the number of records when the build began. */
   readonly onProgress?:
     ((progress: BuildProgress & { readonly total: number }) => void) | undefined;
 }
 
+/** What a build has done. */
 export interface BuildProgress {
   /** The records that are done, including those of an interrupted build that it continues. */
   readonly records: number;

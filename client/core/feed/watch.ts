@@ -27,6 +27,7 @@ import { SharedFeed } from "./shared-feed.ts";
 import { StallWarnings } from "./stall-warnings.ts";
 import { scan } from "../routing/paging.ts";
 
+/** What a watch follows, and from when. */
 export interface WatchOptions {
   /** Only keys that begin with it; `start` and `end` narrow the range further. */
   readonly prefix?: BytesLike;
@@ -62,6 +63,7 @@ export interface WatchEvent {
 
 /** What a transaction did to one key. */
 export interface Change {
+  /** The bytes of the key. */
   readonly key: Bytes;
   /** Undefined if the key was deleted. */
   readonly value: Bytes | undefined;

@@ -12,7 +12,9 @@ import type { RangeOptions } from "../routing/paging.ts";
 import type { Signal } from "../ports.ts";
 import { eitherOf, Ending, relayOf } from "../calls/signals.ts";
 
+/** The key range of a plugin call, and how it is sent. */
 export interface CoprocessorOptions extends Pick<RangeOptions, "start" | "end" | "prefix"> {
+  /** The plugin's argument. */
   readonly data?: BytesLike | undefined;
   /** A requirement on the plugin's version, such as `^1.2`. */
   readonly version?: string | undefined;
@@ -25,6 +27,7 @@ export interface CoprocessorOptions extends Pick<RangeOptions, "start" | "end" |
   readonly atMostOnce?: boolean | undefined;
   /** For all attempts in one region; 20,000 by default. */
   readonly timeoutMs?: number | undefined;
+  /** Cancels the calls. */
   readonly signal?: Signal | undefined;
 }
 
@@ -34,6 +37,7 @@ export interface RegionResult {
   readonly start: Uint8Array;
   /** Exclusive. */
   readonly end: Uint8Array;
+  /** What the plugin returned. */
   readonly data: Uint8Array;
 }
 

@@ -9,15 +9,19 @@ export interface CoprocessorPlugin {
   readonly run: (call: PluginCall) => Promise<BytesLike | void> | BytesLike | void;
 }
 
+/** One call of a plugin, in one region. */
 export interface PluginCall {
   /** All inside one region. An empty `end` is no bound. */
   readonly ranges: readonly { readonly start: Uint8Array; readonly end: Uint8Array }[];
+  /** The client's argument. */
   readonly data: Uint8Array;
+  /** Reads and writes that region. */
   readonly storage: PluginStorage;
 }
 
 /** The raw keys of the call's region. Each operation, and each page of a scan, is linearizable. */
 export interface PluginStorage {
+  /** Undefined if the key does not exist. */
   get(key: BytesLike): Promise<Uint8Array | undefined>;
   /** The pairs of those keys that exist. */
   batchGet(keys: readonly BytesLike[]): Promise<readonly KeyValue[]>;
@@ -35,6 +39,7 @@ export interface PluginStorage {
   deleteRange(range: PluginRange): Promise<void>;
 }
 
+/** A range of raw keys. */
 export interface PluginRange {
   /** Inclusive. */
   readonly start: BytesLike;

@@ -31,6 +31,7 @@ import { OrderedWrites } from "./ordered-writes.ts";
 import { tikvHasTtl } from "./tikv-ttl.ts";
 import { throwIfRefused } from "./write-calls.ts";
 
+/** The options of one operation. */
 export interface RawOptions {
   /** Default: `default`. */
   readonly columnFamily?: "default" | "lock" | "write" | undefined;
@@ -40,6 +41,7 @@ export interface RawOptions {
   readonly signal?: Signal | undefined;
 }
 
+/** The options of an operation that writes values. */
 export interface RawPutOptions extends RawOptions {
   /** Seconds after which the key is gone, 0 for never; the cluster must have TTL enabled. */
   readonly ttlSeconds?: number | undefined;
@@ -67,6 +69,7 @@ export class RawClient {
     cluster.ports.instrument?.(this);
   }
 
+  /** The value, or undefined if there is none. */
   get(key: BytesLike, options: RawOptions = {}): Promise<Bytes | undefined> {
     return this.#cluster.trace("get", key, async () => {
       const at = keyOf(key);

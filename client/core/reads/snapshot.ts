@@ -36,6 +36,7 @@ import { batchGetThrough, defineInternals, markAsIgnoringLocks, observerIn } fro
 import { checkedTimestamp, mayBeFuture } from "./timestamps.ts";
 import type { LockResolver } from "../locks/resolver.ts";
 
+/** The options of one operation. */
 export interface ReadOptions {
   /** The time for all attempts together. Default: 20,000, and 40,000 for a commit. */
   readonly timeoutMs?: number | undefined;
@@ -49,6 +50,7 @@ export interface ScanOptions extends ReadOptions, RangeOptions {}
 /** See `TransactionOptions.isolation`. */
 export type Isolation = "snapshot" | "read_committed" | "serializable";
 
+/** How a snapshot reads. */
 export interface SnapshotOptions extends ReplicaOptions {
   /**
    * Default: `snapshot`. `read_committed` ignores locks: it never waits, may miss what was
@@ -60,7 +62,9 @@ export interface SnapshotOptions extends ReplicaOptions {
   readonly separate?: boolean | undefined;
 }
 
+/** A value and its version. */
 export interface Versioned<Value = Bytes> {
+  /** The value, as `get` returns it. */
   readonly value: Value;
   /**
    * The commit timestamp of the value. It is 0 if the reading transaction wrote the value itself.
@@ -135,6 +139,7 @@ export class Snapshot {
     return snapshot;
   }
 
+  /** The value, or undefined if there is none. */
   get(key: BytesLike, options: ReadOptions = {}): Promise<Bytes | undefined> {
     return this.#cluster.trace(
       "get",
@@ -155,6 +160,7 @@ export class Snapshot {
     return batchGetThrough(this.#cluster, keys, (all) => this.getKeys(this.backoff(options), all));
   }
 
+  /** The pairs of a range: `for await (const { key, value } of snapshot.scan(…))`. */
   scan(options: ScanOptions = {}): AsyncGenerator<KeyValue, void, undefined> {
     const ask = (request: PageRequest): Promise<Page> => this.page(this.backoff(options), request);
     return scan(this.#cluster, SCAN_RULES, options, ask, observerIn(options));

@@ -11,6 +11,7 @@ import type { OptionRules } from "../options.ts";
 import { endsAtRawKey, isOnTikv, keyBefore } from "./raw-borders.ts";
 import { ReplySizer } from "./reply-size.ts";
 
+/** The range of a scan, its order and its limits. */
 export interface RangeOptions {
   /** Only keys that begin with it; `start` and `end` narrow the range further. Not undefined. */
   readonly prefix?: BytesLike;
@@ -27,6 +28,7 @@ export interface RangeOptions {
   readonly limit?: number | undefined;
   /** Scans from `end` down to `start`. */
   readonly reverse?: boolean | undefined;
+  /** Values are empty then. */
   readonly keysOnly?: boolean | undefined;
   /** The most pairs that one request fetches: 256 by default, and fewer if values are large. */
   readonly pageSize?: number | undefined;

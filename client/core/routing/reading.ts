@@ -6,6 +6,7 @@ import type { Peer } from "../../../engine/protocol/gen/metapb.ts";
 import { PeerRole } from "../../../engine/protocol/gen/metapb.ts";
 import type { Random } from "../ports.ts";
 
+/** Options of a snapshot. */
 export interface ReplicaOptions {
   /**
    * Which replica answers. A follower first gets a read index from its leader. Default: `leader`,

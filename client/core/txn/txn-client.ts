@@ -46,7 +46,9 @@ import type { PutOptions, TransactionOptions } from "../writes/transaction-optio
 
 export type { RetryOptions };
 
+/** The result of a transaction's body, and when the transaction took effect. */
 export interface Committed<T> {
+  /** What the body has returned. */
   readonly result: T;
   /** Undefined if the transaction wrote nothing. */
   readonly commitTs: Timestamp | undefined;

@@ -2,6 +2,7 @@
 import type { Priority } from "../ports.ts";
 import type { Isolation, ReadOptions } from "../reads/snapshot.ts";
 
+/** The options of one `put` or `insert`. */
 export interface PutOptions extends ReadOptions {
   /**
    * The value expires this long after the call, in at most 10 years. By default it never does, even
@@ -10,6 +11,7 @@ export interface PutOptions extends ReadOptions {
   readonly expireInMs?: number | undefined;
 }
 
+/** How a transaction locks and commits. */
 export interface TransactionOptions {
   /**
    * Locks keys when they are written, and waits for others; otherwise conflicts fail the commit.
