@@ -7,6 +7,8 @@ import { assert } from "../../base/assert.ts";
 
 /** Sizes are rounded up to a multiple of this, because blocks differ slightly in size. */
 const GRAIN = 256;
+/** Larger blocks have too many sizes for the pool, so a spare may be an eighth too large. */
+const EXACT_BYTES = 8 << 10;
 /** Larger ones are rare, and not worth keeping. */
 const LARGEST = 64 << 10;
 /** Maximum total size of the pool. */
@@ -19,10 +21,14 @@ export class Spares {
   /** A buffer of at least `size` bytes. It is not zeroed. */
   take(size: number): Uint8Array {
     const room = roomOf(size);
-    const spare = this.bySize.get(room)?.pop();
-    if (spare === undefined) return new Uint8Array(room);
-    this.bytes -= room;
-    return spare;
+    const most = room > EXACT_BYTES ? Math.min(room + room / 8, LARGEST) : room;
+    for (let length = room; length <= most; length += GRAIN) {
+      const spare = this.bySize.get(length)?.pop();
+      if (spare === undefined) continue;
+      this.bytes -= length;
+      return spare;
+    }
+    return new Uint8Array(room);
   }
 
   /** Returns `array` to the pool. It must span its whole buffer, and no view may be in use. */
@@ -50,6 +56,6 @@ export class Spares {
   }
 }
 
-/** Bytes that `take` gives for `size`. */
+/** The least bytes that `take` gives for `size`. */
 export const roomOf = (size: number): number =>
   size > LARGEST ? size : Math.ceil(size / GRAIN) * GRAIN;

@@ -19,7 +19,7 @@ test("a buffer from the pool has at least the requested size, and is not shared"
       const taken = new Set<Uint8Array>();
       for (const [size, gives] of steps) {
         const array = spares.take(size);
-        assert.is(array.length, roomOf(size));
+        assert.ok(array.length <= roomOf(size) * (size > 8192 ? 9 / 8 : 1));
         assert.ok(array.length >= size && !taken.has(array));
         taken.add(array);
         if (!gives) continue;
