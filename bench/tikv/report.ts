@@ -84,7 +84,7 @@ export class Results {
       ...figures("per second", "perSecond"),
     ];
     const bytes = (name: string, figure: Figure): string | undefined =>
-      this.#table(figure, [...ratios(name, figure), ...figures("bytes", figure)]);
+      this.#table(figure, [...ratios(name, figure), ...figures(name, figure)]);
     return [
       this.#table("cpuUs", costs),
       bytes("bytes on disk", "diskBytes"),
