@@ -124,8 +124,7 @@ export const ENGINE_SETTINGS = {
     kind: "size",
     bounds: ["1KiB", "1MiB"],
     field: "storage.lsm.table.blockBytes",
-    meaning:
-      "size of a table's blocks before compression; at least 8KiB to 16KiB where zstd shrinks them",
+    meaning: "size of a table's blocks before compression. With zstd they grow to 8KiB or 16KiB",
   },
   "rocksdb.defaultcf.bloom-filter-bits-per-key": {
     kind: "count",
